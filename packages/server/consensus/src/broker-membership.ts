@@ -1,9 +1,9 @@
 /**
  * The broker's cluster membership: registration, session and controlled shutdown.
  *
- * Each heartbeat that the controller confirms renews the broker's *lease*, which is a little
- * shorter than the session timeout. A broker that is cut off thus stops trusting its own
- * leaderships before the controller times it out and elects other leaders.
+ * Each heartbeat that the controller confirms renews the broker's lease, which is a little shorter
+ * than the session timeout. A broker that is cut off thus stops trusting its own leaderships before
+ * the controller times it out and elects other leaders.
  */
 import { type Clock, type Logger, sleep, type Timer } from '@naru/base'
 import type {

@@ -1,6 +1,6 @@
 /**
  * Composes this node's metadata log replica, state machine and, while it leads, the active
- * controller. A broker's *lease* is the time for which it may assume that it has not been fenced.
+ * controller.
  */
 import { type Address, randomId } from '@naru/base'
 import {

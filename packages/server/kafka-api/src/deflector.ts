@@ -6,10 +6,10 @@
  * names it as their leader. Returning an error does not help a client: the client asks the broker
  * that it is connected to for the new leader, and this broker names itself again.
  *
- * The broker therefore *deflects* a client that it cannot serve: it closes the connection, and
- * closes it again when that client asks for metadata, until the client tries another broker. The
- * other brokers might also be dead, so `IsolationMonitor` alternates between periods of deflection
- * and periods of normal service.
+ * The broker therefore deflects a client that it cannot serve: it closes the connection, and closes
+ * it again when that client asks for metadata, until the client tries another broker. The other
+ * brokers might also be dead, so `IsolationMonitor` alternates between periods of deflection and
+ * periods of normal service.
  *
  * Invariant: a client is deflected only during a period of deflection. Such a period ends at the
  * monitor's next check once the broker is in contact with the controller again.

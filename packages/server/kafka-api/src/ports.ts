@@ -72,10 +72,7 @@ export interface Ports {
   readonly highWatermarks: (
     partitions: readonly SharePartitionId[],
   ) => Promise<(bigint | undefined)[]>
-  /**
-   * Likewise, the offsets at which those earlier histories end. A *history* is the life of a
-   * cluster since it last went back in time, by a restore or a quorum recovery.
-   */
+  /** Likewise, the offsets at which those earlier histories end. */
   readonly restoredEnds: (
     partitions: readonly EarlierPartition[],
   ) => Promise<(bigint | undefined)[]>

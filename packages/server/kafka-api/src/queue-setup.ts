@@ -1,8 +1,8 @@
 /**
- * Sets up a *queue* when one of Naru's own workers joins its group. A queue is a share group
- * (KIP-932) with `naru.share.defaults=queue`. Its unfinished records (*jobs*) outlast time
- * retention, and failed ones are copied to a dead-letter topic. The broker makes these changes on
- * the worker's behalf, so each step checks the worker's ACLs.
+ * Sets up a queue when one of Naru's own workers joins its group. The share group (KIP-932) gets
+ * `naru.share.defaults=queue`. Its unfinished jobs then outlast time retention, and failed ones are
+ * copied to a dead-letter topic. The broker makes these changes on the worker's behalf, so each
+ * step checks the worker's ACLs.
  */
 import {
   deadLetterTopicConfigs,

@@ -1,11 +1,10 @@
 /**
  * Flushes segments in the background, so that the journal's files can be reused.
  *
- * An append is durable once its *round*, a write with a log sequence number (LSN), is in the
- * journal (journal/group-commit.ts). Until its segment is flushed too, the log is *dirty* and
- * *pins* that journal file. A flush advances the log's *recovery point*, where a replay would
- * begin. Dirty logs are flushed in turn, and whenever they exceed their limit, because gigabytes of
- * dirty pages would stall the journal and prolong crash recovery.
+ * An append is durable once its round is in the journal (journal/group-commit.ts). Until its
+ * segment is flushed too, the log is *dirty* and *pins* that journal file. A flush advances the
+ * log's recovery point. Dirty logs are flushed in turn, and whenever they exceed their limit,
+ * because gigabytes of dirty pages would stall the journal and prolong crash recovery.
  */
 
 import { mapConcurrently } from '@naru/async'

@@ -1,8 +1,7 @@
 /**
- * One entry of `log.dirs`. Its logs share a *journal*, which makes their appends durable, and a
- * *checkpoint*, which records how far each is flushed (docs/internals/JOURNAL.md). A *future* log
- * is the unfinished copy of one that is moving here. The first failed write or fsync takes the
- * whole directory offline, because the kernel may have discarded the dirty pages.
+ * One entry of `log.dirs`. Its logs share a journal and a checkpoint (docs/internals/JOURNAL.md).
+ * The first failed write or fsync takes the whole directory offline, because the kernel may have
+ * discarded the dirty pages.
  */
 
 import { KeyedQueue, pLimit } from '@naru/async'

@@ -1,11 +1,10 @@
 /**
  * Rebuilds the in-memory state of a partition's log when it is opened, truncated or repaired.
  *
- * The *derived state* is what a broker computes from the batches: producer sequences, aborted
- * transactions, and the offset at which each leader epoch begins. Reading the whole log would be
- * slow, so the loader restores the latest valid snapshot of that state and *replays* the batches
- * after it. The same pass completes the segments' indexes. It checks every CRC, because its results
- * are stored with new checksums, which would make a damaged value look trustworthy.
+ * Reading the whole log would be slow, so the loader restores the latest valid snapshot of the
+ * derived state and replays the batches after it. The same pass completes the segments' indexes. It
+ * checks every CRC, because its results are stored with new checksums, which would make a damaged
+ * value look trustworthy.
  *
  * Invariant: the replay of a segment only moves forward from where its index resumes, even when it
  * has to search for intact batches among damaged bytes. No batch is applied twice.

@@ -2,7 +2,6 @@
  * The files of logs: segments, indexes, producer snapshots and leader epochs. A snapshot is written
  * after the indexes up to its offset. Everything after the last valid snapshot is rebuilt from the
  * segments, and so is a file that does not match its checksum. See docs/reference/STORED-FILES.md.
- * A *lease* keeps a file open while it is in use (open-files.ts).
  */
 
 import { KeyedQueue } from '@naru/async'

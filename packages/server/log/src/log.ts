@@ -1,10 +1,10 @@
 /**
  * The log of one partition: an ordered list of segments in one log directory.
  *
- * Appends are queued in memory, and written together with those of other logs in the next *round*
+ * Appends are queued in memory, and written together with those of other logs in the next round
  * (journal/group-commit.ts). That advances `confirmedOffset`, below which records may be
- * acknowledged. A log takes appends only once it is *loaded*: its *derived state*, such as producer
- * state and leader epochs, has been rebuilt from a snapshot and the later batches.
+ * acknowledged. A log takes appends only once it is *loaded*: its derived state has been rebuilt
+ * from a snapshot and the later batches.
  */
 import { assert, copyBytes } from '@naru/base'
 import type { BatchHeader } from '@naru/records'

@@ -26,7 +26,7 @@ interface Entry {
 /**
  * The open segment files of all partitions. Never holds more than `limit` descriptors: it evicts
  * idle files, and `open` waits while all are pinned. To rule out deadlock, a caller must not open
- * one file while it holds the lease of another. A *lease* keeps a file open while it is in use.
+ * one file while it holds the lease of another.
  */
 export class OpenFiles {
   readonly #fileSystem: FileSystem

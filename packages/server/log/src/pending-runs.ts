@@ -1,6 +1,6 @@
 /**
- * Queues a log's appends until the next *round*, the write that all logs of a directory share (see
- * journal/group-commit.ts). Consecutive batches are joined into *runs*, each written as a unit.
+ * Queues a log's appends until the next round (see journal/group-commit.ts). Consecutive batches
+ * are joined into runs, each written as a unit.
  */
 import { assert } from '@naru/base'
 import { type BatchHeader, baseOffsetAt, batchSizeAt } from '@naru/records'

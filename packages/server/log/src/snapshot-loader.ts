@@ -1,7 +1,7 @@
 /**
- * Restores a log's producer state and leader epochs (its *derived state*) from the latest usable
- * snapshot, so that only the later batches need a replay. Each `.snapshot` file has the producers
- * at one offset. The epochs are in one separate file.
+ * Restores a log's derived state from the latest usable snapshot, so that only the later batches
+ * need a replay. Each `.snapshot` file has the producers at one offset. The epochs are in one
+ * separate file.
  */
 import { FileSystemError, max } from '@naru/base'
 import type { DerivedState } from './derived-state.ts'

@@ -28,8 +28,7 @@ export interface RequestHooks {
   onDisconnect(callback: () => void): () => void
   /**
    * Transfers ownership of the response's memory lease to the connection, which always releases it.
-   * `onSent` is called when the buffers may be reused, and never if the connection closes first. A
-   * *lease* is a reservation in the broker's memory pool.
+   * `onSent` is called when the buffers may be reused, and never if the connection closes first.
    */
   attachToResponse(lease: MemoryLease | undefined, onSent: () => void): void
   /** Keeps the request's memory reserved beyond its response, until the result is called once. */

@@ -55,10 +55,7 @@ export class ResponseWriter {
     return this.#chunks.length === 0
   }
 
-  /**
-   * Takes over the lease. Returns false if there is no memory to keep the response. A *lease* is a
-   * reservation in the broker's memory pool.
-   */
+  /** Takes over the lease. Returns false if there is no memory to keep the response. */
   enqueue(chunks: readonly Buffer[], resources: ResponseResources): boolean {
     const bytes = chunks.reduce((sum, { length }) => sum + length, 0)
     const { lease = this.#memory.charge('response', 0), onSent } = resources

@@ -1,8 +1,8 @@
 /**
- * Throttles what a leader sends on one replication stream (KIP-73). A *feed* is one partition of
- * the stream, and has two limits: a *grant* of bytes from the leader's own quota, and a *credit*
- * that the follower sends from its quota. A follower that the high watermark depends on is never
- * throttled, because that would delay producers.
+ * Throttles what a leader sends on one replication stream (KIP-73). Each feed has two limits: a
+ * *grant* of bytes from the leader's own quota, and a *credit* that the follower sends from its
+ * quota. A follower that the high watermark depends on is never throttled, because that would delay
+ * producers.
  */
 import type { FollowerFeed } from './follower-feed.ts'
 import type { Throttle, ThrottleWaiter } from './throttle.ts'

@@ -1,11 +1,10 @@
 /**
  * Decides which batches a leader sends next to one follower of a partition.
  *
- * Unlike in Kafka, followers do not poll. A follower *subscribes* once, and the leader pushes
- * batches to it. The *feed* is the leader's side of that subscription. It signals `ready` when it
- * has something to send. serving-stream.ts then has it `load` some consecutive batches, and `take`s
- * them in one message or in several fragments. Recent batches come from memory, even before the
- * leader has written them, and older ones from the log.
+ * Unlike in Kafka, followers do not poll. A follower subscribes once, and the leader pushes batches
+ * to it. The feed signals `ready` when it has something to send. serving-stream.ts then has it
+ * `load` some consecutive batches, and `take`s them in one message or in several fragments. Recent
+ * batches come from memory, even before the leader has written them, and older ones from the log.
  */
 
 import { assert } from '@naru/base'

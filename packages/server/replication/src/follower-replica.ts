@@ -1,7 +1,7 @@
 /**
  * A follower of one partition, for one leader epoch. `core` decides, and this class does the I/O.
  *
- * The follower *subscribes* with the end offset and the last epoch of its log. If that log is a
+ * The follower subscribes with the end offset and the last epoch of its log. If that log is a
  * prefix of the leader's, the leader accepts and pushes batches. `handleBatches` appends them, and
  * `onLogConfirmed` acknowledges them once they are written (by default, durably). Otherwise the
  * follower truncates its divergent records, or *resets* its log to the leader's log start offset,

@@ -1,7 +1,7 @@
 /**
  * The leader's end of a replication stream, which carries all partitions that one other broker
- * follows. That broker *subscribes* to each partition, which creates a *feed* (follower-feed.ts).
- * This class collects the batches of the feeds into messages (*frames*), and passes the follower's
+ * follows. That broker subscribes to each partition, which creates a feed (follower-feed.ts). This
+ * class collects the batches of the feeds into messages (*frames*), and passes the follower's
  * acknowledgements back to them. send-window.ts decides when a frame is sent, and feed-queue.ts
  * whose batches it carries.
  */

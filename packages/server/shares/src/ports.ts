@@ -1,10 +1,8 @@
 /**
  * The interfaces between the leader of a share-partition and the rest of the cluster.
  *
- * A *share-partition* is the delivery state of one share group for one partition. The group's share
- * coordinator stores it as a *snapshot*, which lists the unfinished records below an *end offset*.
- * No record from that offset to the end of the log has been delivered yet. A long list is split
- * into *pages*, so that a write carries only the parts that have changed.
+ * The group's share coordinator stores each share-partition as a snapshot. A long list of
+ * unfinished records is split into pages, so that a write carries only the parts that have changed.
  */
 import type { KafkaError, Result, TopicId } from '@naru/model'
 import type { LocalReplica } from '@naru/replicas'

@@ -1,14 +1,11 @@
 /**
  * Keeps a broker from writing to an object store that its cluster does not own.
  *
- * The store's *marker* must name this cluster and its current *history* (see marker.ts). The marker
- * is read again periodically, because a restored cluster may take the store over at any time. The
- * store can also be *ahead*: it has writes that the metadata does not know, so this cluster was
- * replaced or its disks went back in time. Reporting that *holds* the cluster, which then serves no
- * records until a restore is decided. See rule T1 in docs/internals/TIERED-STORAGE.md.
- *
- * A *stamp* is a rising number that a broker records in the metadata before it uploads a shared
- * object or a backup of the metadata (docs/internals/CLUSTER-RESTORE.md).
+ * The store's marker must name this cluster and its current history (see marker.ts). The marker is
+ * read again periodically, because a restored cluster may take the store over at any time. The
+ * store can also be ahead, which means that this cluster was replaced or its disks went back in
+ * time. Reporting that holds the cluster, which then serves no records until a restore is decided.
+ * See rule T1 in docs/internals/TIERED-STORAGE.md.
  */
 import { backoffMs, max, type ObjectStore, ObjectStoreError, randomId, sleep } from '@naru/base'
 import { historyIdOf, isHeld, isRestoring, type MetadataImage } from '@naru/metadata'

@@ -4,8 +4,7 @@ import type { Loss } from '@naru/remote-log'
 
 /**
  * `FENCED`: a later leader or cluster has the manifest, or it is deleted. `MISSING`, `CORRUPT`: an
- * object is lost. `DIVERGED`: the local log does not continue the remote one. A partition's
- * *manifest* is the object that lists its data in the object store.
+ * object is lost. `DIVERGED`: the local log does not continue the remote one.
  */
 export type RemoteLogErrorCode = 'FENCED' | 'MISSING' | 'CORRUPT' | 'DIVERGED'
 

@@ -1,7 +1,6 @@
 /**
  * Runs a `LeaderRemoteLog`, which maintains a partition's records in the object store, for each
- * tiered partition that this broker leads. All of them share one read cache and the limits below. A
- * partition's *manifest* is the object that lists its data in the object store.
+ * tiered partition that this broker leads. All of them share one read cache and the limits below.
  */
 import { Semaphore, type Slicer } from '@naru/async'
 import type { Clock, Logger, Random } from '@naru/base'

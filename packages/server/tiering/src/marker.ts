@@ -1,10 +1,9 @@
 /**
- * The *marker*: the object that names the owner of a store. It is JSON, for operators to read.
+ * The marker, which names the owner of a store. It is JSON, for operators to read.
  *
- * The owner is one *history* of a cluster: its life since it last went back in time, by a restore
- * or a quorum recovery. A new history *takes the store over* by writing the marker with a higher
- * *owner epoch*. The previous owner, which may still be running, stops writing when it finds that
- * epoch. See rule T1 in docs/internals/TIERED-STORAGE.md.
+ * The owner is one history of a cluster. A new history takes the store over by writing the marker
+ * with a higher owner epoch. The previous owner, which may still be running, stops writing when it
+ * finds that epoch. See rule T1 in docs/internals/TIERED-STORAGE.md.
  */
 import { type ObjectStore, ObjectStoreError } from '@naru/base'
 import { historyIdOf, isRestoring, type MetadataImage } from '@naru/metadata'

@@ -1,11 +1,10 @@
 /**
  * Decides what to do when the marker of an object store is missing.
  *
- * The *marker* is a small object that says who may write to the store. It has a random store id,
- * the id of the owning cluster, and an *owner epoch*, which rises whenever a restored cluster takes
- * the store over. The marker is rarely rewritten, so a bucket's rule for expiring old objects can
- * delete it. A broker must not simply write a new marker: if the store has another owner by now,
- * two clusters would overwrite each other's records.
+ * The marker has a random store id, the id of the owning cluster, and the owner epoch. It is rarely
+ * rewritten, so a bucket's rule for expiring old objects can delete it. A broker must not simply
+ * write a new marker: if the store has another owner by now, two clusters would overwrite each
+ * other's records.
  *
  * The remaining evidence is the backup of the cluster metadata, which the owner keeps in the store.
  * If that backup proves that the store is this cluster's, the broker writes the marker again.
@@ -30,9 +29,9 @@ import { listSharedObjects } from './shared/shared-objects.ts'
  * `image`.
  *
  * The cluster id and the owner epoch must match, but they would also match in an old copy of the
- * bucket. *Stamps* tell the two apart. Before the cluster uploads a backup or a shared object (the
- * recent records of many partitions), it records an increasing number in its metadata, and labels
- * the upload with it. An old copy lacks the upload with the latest stamp.
+ * bucket. Stamps tell the two apart. Before the cluster uploads a backup or a shared object, it
+ * records a new stamp in its metadata, and labels the upload with it. An old copy lacks the upload
+ * with the latest stamp.
  */
 export async function provesOwnership(
   store: ObjectStore,

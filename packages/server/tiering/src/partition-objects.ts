@@ -1,9 +1,4 @@
-/**
- * Accesses one partition's objects in the store. *Segments* contain the records, and the *manifest*
- * lists them. To keep the manifest small, older segments are listed in *pages*, and the manifest
- * lists the page instead. An *extent* is an entry of such a list: a segment or a page, with its
- * offsets. Only the manifest is ever replaced.
- */
+/** Accesses one partition's objects in the store. Only the manifest is ever replaced. */
 import { DecodeError, type ListedObject, max, min, type ObjectStore } from '@naru/base'
 import {
   backupsRoot,

@@ -1,8 +1,6 @@
 /**
- * What tiered storage needs from its broker. For the terms, see marker.ts (owner epoch, history),
- * partition-objects.ts (manifest, page) and shared/shared-uploads.ts (shared object, run). The
- * numbered rules are those of docs/internals/TIERED-STORAGE.md. A restored cluster is *held*, and
- * serves no records, until it has taken over its object store (docs/internals/CLUSTER-RESTORE.md).
+ * What tiered storage needs from its broker. The numbered rules are those of
+ * docs/internals/TIERED-STORAGE.md.
  */
 import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'

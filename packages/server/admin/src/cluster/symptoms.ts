@@ -1,8 +1,7 @@
 /**
  * *Symptoms* are the faults that a broker measures itself, for health reports. Usually the
- * controller *demotes* a faulty broker by moving its leaderships away, and the report shows that
- * instead. No demotion follows on a single broker, if all brokers share the fault, if one link is
- * broken, or if demotion is disabled.
+ * controller demotes a faulty broker, and the report shows that instead. No demotion follows on a
+ * single broker, if all brokers share the fault, if one link is broken, or if demotion is disabled.
  */
 import { pluralize } from '@naru/base'
 import { type DiskReport, hungDiskMs } from '@naru/metadata'

@@ -1,8 +1,4 @@
-/**
- * The state of tiered storage in the whole cluster, which any node gathers from the brokers. A
- * restored cluster is *held*, and serves no records, until it has taken over its object store
- * (docs/internals/CLUSTER-RESTORE.md).
- */
+/** The state of tiered storage in the whole cluster, which any node gathers from the brokers. */
 import { pluralize } from '@naru/base'
 import { isHeld, type MetadataImage } from '@naru/metadata'
 import type { NodeId, TopicId, TopicPartition } from '@naru/model'

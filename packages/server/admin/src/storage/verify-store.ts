@@ -1,8 +1,8 @@
 /**
  * `naru storage verify`: checks everything in the object store that clients or a restore need. That
- * is the *remote logs* of tiered topics, the *backups* of compacted topics and of the metadata, and
- * the *shared objects*, which have the newest records of many partitions. A partition's objects are
- * compared with the *manifest* that lists them, and the manifest with what its leader knows.
+ * is the remote logs of tiered topics, the backups of compacted topics and of the metadata, and the
+ * shared objects. A partition's objects are compared with the manifest that lists them, and the
+ * manifest with what its leader knows.
  */
 import { type MetadataImage, remoteLogIdOf } from '@naru/metadata'
 import { listOf, type NodeId, type TopicPartition } from '@naru/model'

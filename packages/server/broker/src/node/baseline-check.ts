@@ -1,6 +1,6 @@
 /**
- * Refuses data that is too old to upgrade, before anything is written. The *baseline* is the lowest
- * feature level (`naru.version`) that this version supports.
+ * Refuses data whose feature level (`naru.version`) is below that of the baseline, before anything
+ * is written.
  *
  * Only the metadata log has the level, and opening that log modifies it, so the check reads a copy.
  * To do so only once, a node that has started leaves a marker file with the level that it required.

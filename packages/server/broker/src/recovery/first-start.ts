@@ -1,8 +1,7 @@
 /**
- * Guards against running `naru quorum recover` on two different brokers (*survivors*). When their
- * clusters meet, the later recovery prevails, which would stop the one that has been serving
- * clients. At its first start, a survivor therefore gives way if a peer is running with such a
- * *rival* recovery.
+ * Guards against running `naru quorum recover` on two different survivors. When their clusters
+ * meet, the later recovery prevails, which would stop the one that has been serving clients. At its
+ * first start, a survivor therefore gives way if a peer is running with such a *rival* recovery.
  */
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'

@@ -1,7 +1,7 @@
 /**
- * `naru quorum rejoin`. After `naru quorum recover` has rebuilt the quorum from one broker (the
- * *survivor*), the metadata logs of the others are *superseded*. This empties such a log, so that
- * its broker can fetch the recovered one. A recovery is identified by its time.
+ * `naru quorum rejoin`. After `naru quorum recover` has rebuilt the quorum from the survivor, the
+ * metadata logs of the other brokers are superseded. This empties such a log, so that its broker
+ * can fetch the recovered one. A recovery is identified by its time.
  */
 import { clearOfflineLog, lockDirectory } from '@naru/consensus'
 import { HighWatermarkCheckpoint } from '@naru/replicas'

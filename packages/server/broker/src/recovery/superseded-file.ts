@@ -1,7 +1,7 @@
 /**
- * Marks a metadata log as *superseded*: `naru quorum recover` has rebuilt the quorum without it.
- * The broker then does not start until `naru quorum rejoin`. Without the mark, it could revive the
- * old cluster together with other brokers that have the old metadata.
+ * Marks a metadata log as superseded. The broker then does not start until `naru quorum rejoin`.
+ * Without the mark, it could revive the old cluster together with other brokers that have the old
+ * metadata.
  */
 import type { FileSystem } from '@naru/base'
 import type { MetadataNodeOptions } from '@naru/consensus'

@@ -1,8 +1,8 @@
 /**
- * *Shards* are broker processes on one machine. They register with the same host id, so that the
- * controller gives no two of them replicas of one partition. This file keeps that true while a
- * single broker becomes shard 0, or the reverse. Otherwise two shards could get the same partition,
- * and the controller would then reject the registration of shard 0.
+ * The shards of one machine register with the same host id, so that the controller gives no two of
+ * them replicas of one partition. This file keeps that true while a single broker becomes shard 0,
+ * or the reverse. Otherwise two shards could get the same partition, and the controller would then
+ * reject the registration of shard 0.
  */
 import { type Clock, sleep } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'

@@ -1,7 +1,7 @@
 /**
- * The health and metrics endpoint of a host that runs several broker processes (*shards*). Their
- * parent, the *supervisor*, holds the port, but has no users or ACLs. It passes each connection to
- * a shard, which checks it, *gathers* the reports of all shards, and responds for the host.
+ * The health and metrics endpoint of a host that runs several shards. Their supervisor holds the
+ * port, but has no users or ACLs. It passes each connection to a shard, which checks it, gathers
+ * the reports of all shards, and responds for the host.
  */
 import type { HealthReport } from '@naru/admin'
 import type { ShardStatus, Supervisor } from '@naru/base'

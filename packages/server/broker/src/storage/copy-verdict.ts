@@ -2,7 +2,7 @@
  * Decides whether a copied metadata log was moved or restored. A restored one may lack votes and
  * entries that its node has acknowledged, so the quorum cannot rely on it. The files look the same
  * in both cases, so a move must be declared with `naru.storage.moved`, and must follow a clean
- * stop. stamp-file.ts explains *stamps*. See "Moves" in docs/internals/RESTORED-STORAGE.md.
+ * stop. See "Moves" in docs/internals/RESTORED-STORAGE.md.
  */
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile } from '@naru/log'

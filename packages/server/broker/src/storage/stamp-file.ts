@@ -1,8 +1,8 @@
 /**
  * Reveals that a log directory or metadata log was restored from a backup, and may lack data that
- * it has acknowledged. The *stamp* is a number that rises as the directory is written, and that the
- * cluster remembers, so an old copy has too low a stamp. The file also contains its own file id,
- * which a copy of it does not share. See docs/internals/RESTORED-STORAGE.md.
+ * it has acknowledged. The cluster remembers the directory's storage stamp, so an old copy has too
+ * low a stamp. The file also contains its own file id, which a copy of it does not share. See
+ * docs/internals/RESTORED-STORAGE.md.
  */
 import type { FileSystem } from '@naru/base'
 import { readFileIfPresent, replaceFile, verifiedText, withChecksum } from '@naru/log'

@@ -1,9 +1,7 @@
 /**
  * Applies `naru.storage.moved`, by which an operator declares that a node's copied directories are
  * up to date rather than an old backup. Without it, a copied voter waits for all other voters.
- * copy-verdict.ts decides, and this file stores the outcome and explains it to the operator. A
- * *storage stamp* is a number that rises as a directory is written, and so reveals an older copy of
- * it (docs/internals/RESTORED-STORAGE.md).
+ * copy-verdict.ts decides, and this file stores the outcome and explains it to the operator.
  */
 import { type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import {

@@ -3,10 +3,10 @@
  *
  * A directory that was restored from a backup looks like one that survived a crash, but lacks
  * records that the broker has acknowledged. If its replicas became leaders, those records would be
- * lost. Each log directory, and the metadata log, therefore has a file with an increasing number,
- * its *stamp*. After writing to a directory, the broker raises the stamp on disk, and only then
- * reports it to the controller. An intact directory is thus never behind its reported stamp. The
- * file also records its own file id, which reveals a file-by-file copy whatever its stamp is.
+ * lost. Each log directory, and the metadata log, therefore has a file with its storage stamp.
+ * After writing to a directory, the broker raises the stamp on disk, and only then reports it to
+ * the controller. An intact directory is thus never behind its reported stamp. The file also
+ * records its own file id, which reveals a file-by-file copy whatever its stamp is.
  *
  * Invariant: the stamp of the metadata log only rises, and is durable before a log directory
  * receives the same stamp. A log directory with a higher stamp than the metadata log therefore

@@ -2,8 +2,7 @@
  * Controller side of broker sessions: feeds heartbeats to `BrokerLiveness` and `DemotionPolicy`,
  * and executes their outputs.
  *
- * A response renews the broker's *lease*, during which it assumes that it still leads its
- * partitions (see `../broker-membership.ts`).
+ * A response renews the broker's lease (see `../broker-membership.ts`).
  */
 import { type Clock, sleep } from '@naru/base'
 import {

@@ -1,7 +1,5 @@
 /**
- * Transfers the leadership of the quorum to a healthier voter while this node is *demoted*, that
- * is, marked in the metadata as having a bad disk or network, or by an operator. An *impairment* is
- * the severity of a demotion. See
+ * Transfers the leadership of the quorum to a healthier voter while this node is demoted. See
  * docs/internals/decisions/0013-demote-brokers-that-cannot-serve.md.
  */
 import type { Clock, Logger, Timer } from '@naru/base'

@@ -1,7 +1,7 @@
 /**
- * Delays a command that would replace a working partition leader (a *handover*), until the new
- * leader (the *successor*) has every acknowledged record. Even an in-sync follower may lack records
- * that were acknowledged with `acks=1`. See rule D23 in docs/internals/REPLICATION.md.
+ * Delays the command of a handover until the successor has every acknowledged record. Even an
+ * in-sync follower may lack records that were acknowledged with `acks=1`. See rule D23 in
+ * docs/internals/REPLICATION.md.
  *
  * The barrier polls the leaders for the lag of their successors. The controller decides the command
  * again after each round, so nothing is stored in the metadata, and no other command is delayed.

@@ -1,7 +1,7 @@
 /**
  * Gives a node its vote back after its disk was replaced. A voter is identified by its node id and
  * its directory id, so the lost directory must leave the voter set and the new one must join. In
- * between, `pendingVoters` records that the node is *owed* a vote. `nextVoterStep` picks the steps.
+ * between, `pendingVoters` records that the node is owed a vote. `nextVoterStep` picks the steps.
  */
 
 import { SerialQueue } from '@naru/async'

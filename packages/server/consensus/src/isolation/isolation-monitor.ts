@@ -1,7 +1,7 @@
 /**
- * Detects that this broker is cut off from the rest of a working cluster. While the controller does
- * not confirm its heartbeats (it has no *lease*), the broker periodically asks all other nodes
- * whether they have a controller. `isolation.ts` evaluates these *surveys*, and explains the terms.
+ * Detects that this broker is cut off from the rest of a working cluster. While the broker has no
+ * lease, it periodically asks all other nodes whether they have a controller. `isolation.ts`
+ * evaluates these *surveys*.
  */
 import type { Clock, Logger, Timer } from '@naru/base'
 import type { PartitionImage } from '@naru/metadata'

@@ -1,12 +1,12 @@
 /**
  * Decides when a broker without a lease sends its clients to other brokers.
  *
- * A *rival* is a broker that may be serving under a controller that this one cannot reach. A
- * broker that has had rivals for a while is *isolated*. Silent peers may be cut off from it, or
- * dead, and it cannot tell which. It therefore alternates: while it *deflects* clients, those that
- * can reach a rival move there and stay; in between, the others are served.
+ * A *rival* is a broker that may be serving under a controller that this one cannot reach. A broker
+ * that has had rivals for a while is *isolated*. Silent peers may be cut off from it, or dead, and
+ * it cannot tell which. It therefore alternates: while it deflects clients, those that can reach a
+ * rival move there and stay; in between, the others are served.
  *
- * A broker loses its *lease* when the controller stops confirming its heartbeats. Its metadata may
+ * A broker loses its lease when the controller stops confirming its heartbeats. Its metadata may
  * then be stale, and would keep its clients from finding the new leaders.
  */
 import type { PartitionImage } from '@naru/metadata'

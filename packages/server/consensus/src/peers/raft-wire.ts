@@ -1,8 +1,4 @@
-/**
- * Raft messages in the shape of `naru.internal.v1.RaftMessage`: 64-bit integers as strings. A
- * *storage stamp* is a number that rises as a directory is written, and so reveals an older copy of
- * it (docs/internals/RESTORED-STORAGE.md).
- */
+/** Raft messages in the shape of `naru.internal.v1.RaftMessage`: 64-bit integers as strings. */
 import { DecodeError } from '@naru/base'
 import type * as proto from '@naru/proto/internal'
 import type { Entry, Message, MessageBody, MessageType, Snapshot } from '@naru/raft'

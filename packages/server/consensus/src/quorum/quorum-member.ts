@@ -2,7 +2,7 @@
  * A quorum member: the local replica of the metadata log and its links to peers. Entries are opaque
  * here.
  *
- * A log that turns out to be an older copy is marked as *restored*, which weakens its vote. A copy
+ * A log that turns out to be an older copy is marked as restored, which weakens its vote. A copy
  * made after a clean stop is only *presumed* restored, because the operator may still declare it
  * the latest state with `naru.storage.moved`. See docs/internals/RESTORED-STORAGE.md.
  */

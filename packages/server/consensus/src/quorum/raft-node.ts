@@ -1,8 +1,8 @@
 /**
  * The I/O shell of a replica, which processes each `Ready` from the Raft core. Inputs are batched
  * per event-loop tick, at most one write is in flight, and a disk error is fatal. For storage that
- * was *restored* from an older copy, see docs/internals/RESTORED-STORAGE.md. Rules R15 and R16 are
- * in docs/internals/REPLICATION.md.
+ * was restored from an older copy, see docs/internals/RESTORED-STORAGE.md. Rules R15 and R16 are in
+ * docs/internals/REPLICATION.md.
  */
 import { type Clock, crashOnAssertion, type Logger, type Random } from '@naru/base'
 import {

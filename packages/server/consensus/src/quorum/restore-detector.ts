@@ -1,13 +1,10 @@
 /**
  * Detects that this node's metadata log was restored from an older copy. Such a node has forgotten
- * votes and entries, so Raft must not trust it (rule R15).
+ * votes and entries, so Raft must not trust it (rule R15 in docs/internals/REPLICATION.md).
  *
- * A *stamp* is a number that a node raises on its disk as it writes, and then reports to the
- * controller. Every Raft message carries the latest stamp that the sender knows of its receiver. A
- * receiver with a lower stamp on disk has gone back in time. See
- * docs/internals/RESTORED-STORAGE.md.
- *
- * Rule R15 is in docs/internals/REPLICATION.md.
+ * A node raises the storage stamp on its disk as it writes, and then reports it to the controller.
+ * Every Raft message carries the latest stamp that the sender knows of its receiver. A receiver
+ * with a lower stamp on disk has gone back in time. See docs/internals/RESTORED-STORAGE.md.
  */
 import { max } from '@naru/base'
 import { decodeMetadataRecords, type MetadataImage, reportedStamp } from '@naru/metadata'

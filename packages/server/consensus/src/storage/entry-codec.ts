@@ -1,9 +1,8 @@
 /**
  * Stored format of a log entry: term (8), CRC-32C of the remainder (4), marker (2), kind (1), hash
- * of the previous entry (4), payload. The hash chain detects entries from a divergent log.
- * A value without the marker is term, CRC and payload. A log that began before the baseline may
- * still hold such values, because an upgrade does not rewrite entries. The *baseline* is the oldest
- * version of Naru from which this one can be upgraded.
+ * of the previous entry (4), payload. The hash chain detects entries from a divergent log. A value
+ * without the marker is term, CRC and payload. A log that began before the baseline may still hold
+ * such values, because an upgrade does not rewrite entries.
  */
 import { crc32c, DecodeError } from '@naru/base'
 import type { Entry, ReplicaKey } from '@naru/raft'

@@ -2,8 +2,7 @@
  * Snapshot files named `snapshot-INDEX-TERM`: a JSON header with the voters and the state's size
  * and CRC-32C, followed by the state. Files are written atomically (temporary file, fsync, rename,
  * directory fsync). The latest two are retained, because the older one may still be in transfer to
- * another replica. The *baseline* is the oldest version of Naru from which this one can be
- * upgraded.
+ * another replica.
  */
 import { crc32c, type FileSystem, type Logger } from '@naru/base'
 import { replaceFile } from '@naru/log'

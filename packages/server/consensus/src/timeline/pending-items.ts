@@ -1,8 +1,8 @@
 /**
- * The write queue of the *timeline*, the on-disk list of cluster events such as elections. Items
- * are ordered by the index of their metadata log entry. The queue is bounded, and dropped events
- * become a *gap*, so that readers know of them. The last gap is *open*: it grows until the next
- * item is queued. A *mark* states that there were no further events up to its index.
+ * The write queue of the timeline, the on-disk list of cluster events such as elections. Items are
+ * ordered by the index of their metadata log entry. The queue is bounded, and dropped events become
+ * a *gap*, so that readers know of them. The last gap is *open*: it grows until the next item is
+ * queued. A *mark* states that there were no further events up to its index.
  */
 import type { FrameBatch } from './event-segments.ts'
 import { encodeFrame, type Mark } from './frame.ts'

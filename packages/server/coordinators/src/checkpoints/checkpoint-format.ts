@@ -8,9 +8,9 @@
  *
  * Values begin with a CRC-32C, because LevelDB does not verify its own on reads.
  *
- * An *id* is a group id or a transactional id (see `checkpoint.ts`). The summaries form the
- * *index*, which sorts the ids by the time since which they are idle. Retention thus finds the
- * expired ids, and a new coordinator those in use, without reading any state.
+ * The summaries form the *index*, which sorts the ids by the time since which they are idle.
+ * Retention thus finds the expired ids, and a new coordinator those in use, without reading any
+ * state.
  */
 import { ByteReader, ByteWriter, crc32c, DecodeError } from '@naru/base'
 import type { KeyRange, StoreChange, StoreEntry } from './state-store.ts'

@@ -4,9 +4,9 @@
  * The log remains the source of truth: a checkpoint that does not match it is rebuilt. See
  * docs/internals/decisions/0014-checkpoint-coordinator-state.md.
  *
- * The state is stored by *id*, which is a group id or a transactional id. The *position* is a
- * further entry that says which log and offset the others reflect, and has their checksums. The
- * *tail* is the log after that offset. Rules K1 to K6 are those of the decision record.
+ * The state is stored by id. The *position* is a further entry that says which log and offset the
+ * others reflect, and has their checksums. The *tail* is the log after that offset. Rules K1 to K6
+ * are those of the decision record.
  */
 import { SerialQueue } from '@naru/async'
 import { type Logger, max, type TimeSlicer } from '@naru/base'

@@ -1,7 +1,7 @@
 /**
  * Applies new records of a coordinator's log to its checkpoint (`checkpoint.ts`). The checkpoint
- * stores one *state* for each group id or transactional id: the latest record of each of its keys,
- * which is what log compaction would leave.
+ * stores one *state* for each id: the latest record of each of its keys, which is what log
+ * compaction would leave.
  */
 import type { TimeSlicer } from '@naru/base'
 import { readBatchHeader, recordsOf } from '@naru/records'

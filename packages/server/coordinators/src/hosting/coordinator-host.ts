@@ -2,10 +2,9 @@
  * Runs one coordinator for each partition of an internal topic that this broker leads. Group,
  * transaction and share coordinators all use this class.
  *
- * As in Kafka, the coordinator of one partition is a *shard*. It consists of a *core*, which is the
- * state machine, and a *runtime*, which connects the core to the log. Idle state, such as a group
- * without members, is only cached in memory, and otherwise lives in a *checkpoint* on disk
- * (`../checkpoints/checkpoint.ts`).
+ * Each of these shards consists of a core, and of a *runtime* that connects the core to the log.
+ * Idle state, such as a group without members, is only cached in memory, and otherwise lives in a
+ * checkpoint on disk (`../checkpoints/checkpoint.ts`).
  */
 import type { Clock, Logger } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'

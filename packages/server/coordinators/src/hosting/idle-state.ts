@@ -1,7 +1,7 @@
 /**
- * Background work on the groups or transactional ids (*ids*) of a coordinator: expiring them, and
- * warming the cache after a failover. An idle id may be only in the coordinator's checkpoint on
- * disk, whose index lists the ids by the time since which they are idle.
+ * Background work on the ids of a coordinator: expiring them, and warming the cache after a
+ * failover. An idle id may be only in the coordinator's checkpoint on disk, whose index lists the
+ * ids by the time since which they are idle.
  */
 import { type Clock, sleep } from '@naru/base'
 import type { IndexEntry, IndexRange } from '../checkpoints/checkpoint-format.ts'

@@ -3,9 +3,9 @@
  * command needs into the core, appends its records, and defers responses until those records are
  * committed. Records from one event-loop tick are batched together.
  *
- * The *core* is the state machine (`coordinator-core.ts`), and an *id* is a group id or a
- * transactional id. Only some ids are *resident* in the core's memory. The others are *fetched*
- * from the partition's checkpoint on disk when a request names them (`resident-state.ts`).
+ * Only some ids are *resident* in the memory of the core (`coordinator-core.ts`). The others are
+ * *fetched* from the partition's checkpoint on disk when a request names them
+ * (`resident-state.ts`).
  */
 import { type Clock, crashOnAssertion, type Logger, type Timer } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'

@@ -1,8 +1,7 @@
 /**
- * Tracks the group ids or transactional ids (*ids*) whose state is in the memory of a coordinator's
- * state machine (its *core*). The state of every other id is in the *checkpoint*, an on-disk copy
- * of the compacted log up to some offset, from where it is replayed on demand. An id may therefore
- * leave memory only after the checkpoint has passed its last record.
+ * Tracks the ids whose state is in the memory of a coordinator's core. The state of every other id
+ * is in the checkpoint, from where it is replayed on demand. An id may therefore leave memory only
+ * after the checkpoint has passed its last record.
  */
 import { max, type TimeSlicer } from '@naru/base'
 import {

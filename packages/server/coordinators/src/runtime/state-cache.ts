@@ -1,10 +1,9 @@
 /**
  * Limits the memory that coordinators spend on idle state, such as groups without members.
  *
- * A *shard* is the coordinator of one partition. It *shrinks* by dropping idle state that its
- * checkpoint on disk already has. An open transaction or a full disk can stall the checkpoint, and
- * the idle state written since is then *pinned* in memory. See rule K6 in
- * docs/internals/decisions/0014-checkpoint-coordinator-state.md.
+ * A shard *shrinks* by dropping idle state that its checkpoint on disk already has. An open
+ * transaction or a full disk can stall the checkpoint, and the idle state written since is then
+ * *pinned* in memory. See rule K6 in docs/internals/decisions/0014-checkpoint-coordinator-state.md.
  */
 import type { Clock } from '@naru/base'
 

@@ -14,7 +14,7 @@ const untilCommitted = { acks: -1, timeoutMs: 30_000 } as const
 /**
  * Ends a transaction in a partition that this broker leads, and resolves once the marker is
  * committed. The special `producerResetMarker` ends all transactions of the partition. It is sent
- * when a mirror topic is *promoted*, that is, stops copying another cluster and becomes writable.
+ * when a mirror topic is promoted.
  */
 export async function writeMarker(
   { partitions, groups }: MarkerPorts,

@@ -1,7 +1,7 @@
 /**
  * A broker serves many gRPC calls by sending Kafka requests to leaders and coordinators. Those
- * requests must carry the client's identity for ACLs and quotas, so each identity, a *caller*, has
- * Kafka clients of its own. This file shares them between its calls, and bounds their number.
+ * requests must carry the client's identity for ACLs and quotas, so each caller has Kafka clients
+ * of its own. This file shares them between its calls, and bounds their number.
  */
 import {
   type Address,

@@ -1,8 +1,8 @@
 /**
  * Bounds the memory of gRPC responses. A call that serves records fetches batches from a leader,
- * decodes them, and queues messages for its client. Each stage takes a *lease*, a reservation in
- * the broker's memory pool. Sizes are known only afterwards, so the pool can be *overdrawn*. Calls
- * then wait before they decode more, and the pool may *evict* a call, which resets its stream.
+ * decodes them, and queues messages for its client. Each stage takes a lease in the broker's memory
+ * pool. Sizes are known only afterwards, so the pool can be *overdrawn*. Calls then wait before
+ * they decode more, and the pool may *evict* a call, which resets its stream.
  */
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import {

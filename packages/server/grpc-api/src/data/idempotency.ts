@@ -1,10 +1,10 @@
 /**
- * Lets a client retry a `Produce` call without duplicates, by repeating its *idempotency key*.
+ * Lets a client retry a `Produce` call without duplicates, by repeating its idempotency key.
  *
  * Each key acts as an idempotent producer (KIP-98) that writes one batch per partition. The
  * producer id is a hash of the principal and the key, and the sequence number is a checksum of the
  * request (its *fingerprint*). A leader thus recognizes a retry like that of any producer.
- * topic-write.ts explains why a batch can be *conditional* on the topic's partition count.
+ * topic-write.ts explains why a batch can be conditional on the topic's partition count.
  */
 import type { Clock } from '@naru/base'
 import { type Client, NaruError, type TopicPartition } from '@naru/client'

@@ -2,9 +2,9 @@
  * The gRPC methods that write records: `Produce`, `ProduceStream` and `Transact`.
  *
  * A client may call any broker, whichever brokers lead the partitions. The handlers therefore do
- * not append to logs. They act as Kafka producers under the identity of the client (the *caller*),
- * and send each batch to its leader. This file bounds the memory of the calls. The records of
- * `Produce` and `ProduceStream` then go on to topic-write.ts.
+ * not append to logs. They act as Kafka producers under the identity of the caller, and send each
+ * batch to its leader. This file bounds the memory of the calls. The records of `Produce` and
+ * `ProduceStream` then go on to topic-write.ts.
  */
 import type { Clock, MemoryPool } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'

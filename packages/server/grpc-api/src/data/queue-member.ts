@@ -1,7 +1,7 @@
 /**
  * Serves a queue worker's `Receive` stream, by joining the share group on the client's behalf.
  *
- * Each record is sent as a *delivery*, and the client's *credit* limits the unacknowledged ones. To
+ * Each record is sent as a *delivery*, and the client's credit limits the unacknowledged ones. To
  * leave in order, a client asks to *drain*, finishes its deliveries, and closes its side. If it
  * disappears instead, they count as failed attempts. If the broker ends the stream, the client is
  * probably still working, even if it is draining, so the records stay locked, and its next stream

@@ -5,7 +5,6 @@ const noContent = { key: null, value: null, headers: [] }
 /**
  * Empties the records of a streamed batch once they are serialized. Suspended generators keep their
  * last values alive, so a waiting stream would otherwise pin a decompressed batch after its lease.
- * A *lease* is a reservation in the broker's memory pool.
  */
 export function releasingRecords<
   Message extends { readonly batch?: PartitionRecords | Deliveries },

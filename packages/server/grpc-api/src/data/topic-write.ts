@@ -1,7 +1,7 @@
 /**
  * Divides the records of one gRPC `ProduceRequest` among partitions, and writes a batch to each.
  *
- * A request with an idempotency key (a *keyed* write, not to be confused with the keys of its
+ * A request with an idempotency key (a keyed write, not to be confused with the keys of its
  * records) can be retried through any broker without storing its records twice. Each partition's
  * leader remembers the recent idempotency keys, so a retry must be divided exactly like the first
  * attempt, even if the topic has gained partitions in between. A keyed batch can therefore be

@@ -90,9 +90,9 @@ function isRepeatedPerPartition(error: KafkaError, apiVersion: number): boolean 
 }
 
 /**
- * Corrects offsets that were committed before a restore, which begins a new *history*. If a group
- * had committed 120 and the partition was restored to 100, it gets 100, or it would skip the new
- * records that reuse those offsets. Resolves with false if one of the restored ends is unknown.
+ * Corrects offsets that were committed before a restore. If a group had committed 120 and the
+ * partition was restored to 100, it gets 100, or it would skip the new records that reuse those
+ * offsets. Resolves with false if one of the restored ends is unknown.
  */
 async function clampToRestoredEnds(
   topics: FetchedTopic[],

@@ -1,8 +1,7 @@
 /**
  * Drives log compaction: rewrites groups of closed segments off the event loop and swaps in each
  * result. The log stays fully available, so a rewrite is discarded if its source segments were
- * removed concurrently. See docs/internals/COMPACTION.md. A *lease* keeps a file open while it is
- * in use (open-files.ts).
+ * removed concurrently. See docs/internals/COMPACTION.md.
  */
 
 import { KeyedQueue } from '@naru/async'

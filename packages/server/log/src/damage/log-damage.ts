@@ -1,9 +1,8 @@
 /**
  * Tracks the corrupt or missing batches of a log, until they are repaired from other replicas.
  *
- * Loading a log *replays* its batches to rebuild the *derived state*: producers, leader epochs and
- * aborted transactions. A replay must *skip* damaged batches, so that state stays incomplete until
- * they are repaired and the log is replayed again.
+ * Loading a log replays its batches to rebuild the derived state. A replay must *skip* damaged
+ * batches, so this state stays incomplete until they are repaired and the log is replayed again.
  */
 import { max, min } from '@naru/base'
 import { batchesOf, isTransactional, readBatchHeader } from '@naru/records'

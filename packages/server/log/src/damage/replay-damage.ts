@@ -1,6 +1,6 @@
 /**
- * Checks the batches from which a log's producer state and leader epochs are about to be rebuilt
- * (the *replay*). A batch's CRC does not cover its leader epoch, so that needs a check of its own.
+ * Checks the batches that a replay is about to read. A batch's CRC does not cover its leader epoch,
+ * so that needs a check of its own.
  */
 import type { DerivedState } from '../derived-state.ts'
 import { segmentOf } from '../log-view.ts'

@@ -1,6 +1,6 @@
 /**
- * Creates the directories of logs. Each has an *identity* file (log-identity.ts), by which the
- * broker recognizes it as its own. A *future* log is the copy that a move from another disk fills.
+ * Creates the directories of logs. Each has an identity file (log-identity.ts), by which the broker
+ * recognizes it as its own.
  */
 import type { FileSystem } from '@naru/base'
 import { replaceFile } from '../atomic-file.ts'

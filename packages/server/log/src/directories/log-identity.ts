@@ -1,5 +1,5 @@
 /**
- * The *identity* of a log: its `partition.metadata` file, with Kafka's two fields plus Naru's.
+ * The identity of a log: its `partition.metadata` file, with Kafka's two fields plus Naru's.
  *
  * All logs of a disk share a write-ahead journal, and a checkpoint file that lists their ends. Both
  * refer to a log by its random log id, so that recovery cannot confuse it with an earlier log of

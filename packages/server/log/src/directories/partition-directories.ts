@@ -1,7 +1,7 @@
 /**
  * Decides which entries of a log directory are its logs. Everything else is left untouched.
  *
- * A log needs a valid *identity* file (log-identity.ts), and a proof that it belongs here
+ * A log needs a valid identity file (log-identity.ts), and a proof that it belongs here
  * ({@link Ownership}). A *quarantined* directory was renamed with a suffix such as `-delete` or
  * `-stray`.
  */

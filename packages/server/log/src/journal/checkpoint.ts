@@ -6,8 +6,6 @@
  *
  * One rename replaces both, so no crash, restore or rollback can leave a stale copy, as it could in
  * a second file. Older versions verify the last CRC, read the first copy, and write only one.
- *
- * An LSN (log sequence number) numbers the writes to the journal.
  */
 import { ByteReader, ByteWriter, copyBytes, crc32c, DecodeError } from '@naru/base'
 import { pageBytes, type RoundLocation } from './journal-round.ts'

@@ -1,6 +1,6 @@
 /**
- * Frees space in the journal. A journal write (a *round*, numbered by its LSN) is needed until its
- * records are flushed in their segments, and the *checkpoint* file says so.
+ * Frees space in the journal. A round is needed until its records are flushed in their segments,
+ * and the checkpoint file says so.
  *
  * Under load, logs are flushed incrementally, because flushing all at once would stall the journal
  * and every producer. All logs are flushed after one idle second, or when the journal is full. See

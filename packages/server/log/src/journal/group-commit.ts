@@ -2,8 +2,8 @@
  * Makes the appends to all partitions of a log directory durable with one shared disk write.
  *
  * Syncing each partition's segment file would cost one disk flush per partition. Instead, the
- * appends of one event-loop tick form a *round*, in which consecutive batches of one log are a
- * *run*. The runs are written to their segment files without a sync, and the whole round is written
+ * appends of one event-loop tick form a round, in which consecutive batches of one log are a run.
+ * The runs are written to their segment files without a sync, and the whole round is written
  * durably to the directory's journal, under the next log sequence number (LSN). After a crash,
  * recovery copies the runs from the journal to the segments. Only logs with `naru.flush=ack` use
  * the journal. Large appends are written ahead of their round: see in-place-writes.ts.
@@ -17,7 +17,7 @@
  *
  * Each round also records which rounds were durable before it. That lets recovery tell a damaged
  * round that was acknowledged from a write that the crash interrupted. The last round has no such
- * successor, so after 10 ms without appends, an empty *witness* round is written: here, round 9.
+ * successor, so after 10 ms without appends, an empty witness round is written: here, round 9.
  */
 import { assert, type Clock, FileSystemError, type Timer, TransientSet } from '@naru/base'
 import type { Log } from '../log.ts'

@@ -1,8 +1,7 @@
 /**
  * Large appends bypass the journal to avoid writing each byte twice. They are written and fsynced
  * in their segments, then journaled without a payload. Small appends use the journal, because a
- * journal write is faster than an fsync. A *round* is one write to the journal
- * (docs/internals/JOURNAL.md).
+ * journal write is faster than an fsync.
  */
 
 import type { Log } from '../log.ts'

@@ -1,11 +1,9 @@
 /**
- * Replays the journal, a log directory's write-ahead log, after a crash. A *round* is one write to
- * the journal, and has a consecutive log sequence number (LSN). The *checkpoint* is the saved state
- * from which the replay starts. See docs/internals/JOURNAL.md.
+ * Replays the journal after a crash. See docs/internals/JOURNAL.md.
  *
  * The replay ends at the first missing or corrupt round, which is either an unacknowledged torn
  * write or lost durable data. Two rounds can be in flight, so a later round alone proves no loss.
- * The proof is a *witness*: a later round, or the checkpoint, whose `durableLsn` says that the
+ * The proof is a witness: a later round, or the checkpoint, whose `durableLsn` says that the
  * missing round had been flushed.
  */
 import type { File, FileSystem } from '@naru/base'

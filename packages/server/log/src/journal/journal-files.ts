@@ -53,8 +53,7 @@ export class JournalFiles {
 
   /**
    * Adopts up to `maxCount` existing files and creates new ones up to `count`. Returns the files
-   * that hold needed rounds, which are exempt from count and size limits. All others become free. A
-   * *round* is one write to the journal (docs/internals/JOURNAL.md).
+   * that hold needed rounds, which are exempt from count and size limits. All others become free.
    */
   async prepare({ count, maxCount, sizeBytes, isNeeded }: JournalPlan): Promise<JournalFile[]> {
     // The previous process may have died before a rename was durable.

@@ -1,8 +1,7 @@
 /**
  * The format of one round of the journal. Little-endian, padded to 4 KiB: a header of 56 bytes, a
  * table with 72 bytes for each entry, then the payloads. The checksum covers header and table;
- * payloads are record batches with their own checksums. A *round* is one write to the journal
- * (docs/internals/JOURNAL.md). An LSN (log sequence number) numbers the writes to the journal.
+ * payloads are record batches with their own checksums.
  */
 import { assert, crc32c, readInt64LE, writeInt64LE } from '@naru/base'
 import {

@@ -2,10 +2,10 @@
  * The write-ahead journal of one log directory.
  *
  * Appends reach the partitions' segment files without a sync, so a power failure can lose them. The
- * journal has the durable copy. Its unit is the *round*, the appends that `GroupCommit` writes
- * together, and rounds have consecutive log sequence numbers (LSNs). The journal reuses a small set
- * of files. A round is *retained* until a checkpoint has synced the segments that it wrote to and
- * calls `release`. When no file has room and none can be added, appends wait for that.
+ * journal has the durable copy. Its unit is the round, which `GroupCommit` writes, and rounds have
+ * consecutive LSNs. The journal reuses a small set of files. A round is *retained* until a
+ * checkpoint has synced the segments that it wrote to and calls `release`. When no file has room
+ * and none can be added, appends wait for that.
  *
  * Invariant: a file is never overwritten while it has a retained round, and only durable rounds are
  * released. Every confirmed round is therefore in the journal or in synced segments.

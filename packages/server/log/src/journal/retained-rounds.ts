@@ -3,9 +3,9 @@ import type { PreviousRun } from './checkpoint.ts'
 import type { RoundLocation } from './journal-round.ts'
 
 /**
- * Tracks where the journal has the writes (*rounds*) that recovery would still replay, so that
- * their files are not reused. Rounds have consecutive log sequence numbers (LSNs). A *run* is one
- * lifetime of the broker process. Rounds of previous runs stay until their logs are flushed.
+ * Tracks where the journal has the rounds that recovery would still replay, so that their files are
+ * not reused. Rounds have consecutive LSNs. Rounds from before the last startup stay until their
+ * logs are flushed.
  */
 export class RetainedRounds {
   #firstLsn: bigint

@@ -1,9 +1,9 @@
 /**
- * Recovers one log at startup. The directory's *checkpoint* has the log's *recovery point*, up to
- * which its segments were flushed. Later appends and truncations are *replayed* from the journal
- * or, for a log that does not use the journal, found by a scan. Whatever follows is cut off. A log
- * that may have lost acknowledged records is marked *corrupt*, which the broker reports to the
- * controller. See "Recovery" in docs/internals/JOURNAL.md.
+ * Recovers one log at startup. The directory's checkpoint has the log's recovery point. Later
+ * appends and truncations are replayed from the journal or, for a log that does not use the
+ * journal, found by a scan. Whatever follows is cut off. A log that may have lost acknowledged
+ * records is marked *corrupt*, which the broker reports to the controller. See "Recovery" in
+ * docs/internals/JOURNAL.md.
  */
 import { type FileSystem, max, min } from '@naru/base'
 import { listLogFiles } from '../directories/log-files.ts'

@@ -1,6 +1,6 @@
 /**
- * Startup recovery of a log directory: replays the journal's writes (*rounds*) from where the
- * *checkpoint* file says, and writes a new checkpoint for this *run* of the broker process.
+ * Startup recovery of a log directory: replays the journal's rounds from where the checkpoint file
+ * says, and writes a new checkpoint with the run id of this startup.
  *
  * The same steps handle a clean shutdown, a crash and a power loss, and may be interrupted at any
  * point. The journal is replayed even into segments that look complete, because their data may

@@ -1,7 +1,7 @@
 /**
- * Keeps *background* work on a disk, such as compaction and reads of old records, from delaying the
- * *foreground* writes that producers wait for. Each background operation waits for a *turn*, in
- * arrival order. The *window* (background-window.ts) limits the bytes of the turns in flight.
+ * Keeps background work on a disk from delaying foreground writes. Each background operation waits
+ * for a *turn*, in arrival order. The window (background-window.ts) limits the bytes of the turns
+ * in flight.
  */
 import type { Clock } from '@naru/base'
 import { BackgroundWindow } from './background-window.ts'

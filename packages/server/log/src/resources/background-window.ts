@@ -1,9 +1,8 @@
 /**
- * Decides how many bytes of background work, such as compaction, a disk may have in flight: the
- * *window*. The device serves requests in arrival order, so a producer's (*foreground*) write waits
- * for all of them. The window is therefore what the disk transfers in the *target* time: a few
- * milliseconds, or more if its *probes* (disk-probe.ts) are slow. See
- * docs/internals/decisions/0016-background-io.md.
+ * Decides the size of a disk's window for background work. The device serves requests in arrival
+ * order, so a foreground write waits for all of them. The window is therefore what the disk
+ * transfers in the *target* time: a few milliseconds, or more if its probes (disk-probe.ts) are
+ * slow. See docs/internals/decisions/0016-background-io.md.
  */
 
 const minBytes = 64 << 10

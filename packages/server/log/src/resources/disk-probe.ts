@@ -1,9 +1,8 @@
 /**
- * Measures a disk with a small durable write, a *probe*, every second. Unlike the writes of logs,
- * probes are the same on every broker and continue without load. The controller compares them, and
- * *demotes* a slow or hung disk by moving its leaderships away. A disk that is merely busy must not
- * be demoted, so the results exclude the wait behind the broker's own work. See records 0013 and
- * 0016 in docs/internals/decisions.
+ * Measures a disk with a probe every second. Unlike the writes of logs, probes are the same on
+ * every broker and continue without load. The controller compares them, and demotes a slow or hung
+ * disk. A disk that is merely busy must not be demoted, so the results exclude the wait behind the
+ * broker's own work. See records 0013 and 0016 in docs/internals/decisions.
  */
 import { type Clock, type FileSystem, FileSystemError, type Logger, type Timer } from '@naru/base'
 import { join } from '../paths.ts'

@@ -3,8 +3,8 @@
  * takes space: a deletion writes metadata and a checkpoint first.
  *
  * Every append must be *admitted*, and the disk counts as *full* once only the reserve is left. If
- * another process uses that up, the broker shrinks its *ballast*, a file that exists only to occupy
- * space. See docs/reference/BROKER-RESOURCES.md.
+ * another process uses that up, the broker shrinks its ballast. See
+ * docs/reference/BROKER-RESOURCES.md.
  */
 import {
   type Clock,

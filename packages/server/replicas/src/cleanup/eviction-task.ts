@@ -6,8 +6,6 @@
  *
  * The *margin* is the space that should stay free above the level at which writes are rejected. The
  * *shortfall* is how much of the margin is in use. See `DiskReserve`.
- *
- * A partition's *manifest* is the object that lists its data in the object store.
  */
 import { mapConcurrently, runSliced } from '@naru/async'
 import { type Clock, type Logger, min, sleep, TimeSlicer } from '@naru/base'

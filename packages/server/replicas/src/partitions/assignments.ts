@@ -1,7 +1,7 @@
 /**
- * Derives the *assignment* of a local replica from the metadata: the partition's leader and ISR,
- * any truncation that a mirror reversal has ordered (reversal.ts), and whether the cluster is
- * *held*, which keeps all replicas from leading after a restore.
+ * Derives the assignment of a local replica from the metadata: the partition's leader and ISR, any
+ * truncation that a mirror reversal has ordered (reversal.ts), and whether the cluster is held,
+ * which keeps all replicas from leading.
  */
 import { configKey, type MetadataImage, type PartitionImage, type TopicImage } from '@naru/metadata'
 import { mirrorTruncationConfig, parseMirrorTruncations, resourceTypes } from '@naru/model'

@@ -1,8 +1,8 @@
 /**
- * The request with which the controller prepares a planned change of leader, a *handover*. Even an
- * in-sync successor may lack records that were acknowledged with acks=1. The controller therefore
- * names the successor to the leader, which responds with the number of such records (the lag), and
- * asks again until that is 0. See "Handovers" in docs/internals/REPLICATION.md.
+ * The request with which the controller prepares a handover. Even an in-sync successor may lack
+ * records that were acknowledged with acks=1. The controller therefore names the successor to the
+ * leader, which responds with the number of such records (the lag), and asks again until that is 0.
+ * See "Handovers" in docs/internals/REPLICATION.md.
  */
 import { type PrepareHandovers, unknownLag } from '@naru/metadata'
 import { array, int32, int64, struct, uuid } from '@naru/protocol'

@@ -1,8 +1,8 @@
 /**
- * The replica of one partition on this broker: its log, and its current *role* as leader or
- * follower. Each *assignment* (the partition's state in the metadata) with a new leader epoch ends
- * the role. The next role begins once the log is loaded and any truncation or repair is done.
- * replica-phase.ts explains the phases in between. Writes are in leader-append.ts.
+ * The replica of one partition on this broker: its log, and its current role as leader or follower.
+ * Each assignment with a new leader epoch ends the role. The next role begins once the log is
+ * loaded and any truncation or repair is done. replica-phase.ts explains the phases in between.
+ * Writes are in leader-append.ts.
  */
 
 import { runSliced } from '@naru/async'

@@ -1,9 +1,8 @@
 /**
- * The writes to a *mirror topic*, a read-only copy of another cluster's topic with the same
- * offsets. Its state is `mirroring` while a worker copies batches into it, and `promoting` while it
- * is being made writable. A *reversal* (state `demoting`) goes the other way: it stops the writes
- * to an ordinary topic (state `none`), truncates the records that the other cluster lacks, and
- * makes it a mirror topic. See docs/internals/MIRRORING.md.
+ * The writes to a mirror topic. Its state is `mirroring` while a worker copies batches into it, and
+ * `promoting` while it is being made writable. A reversal (state `demoting`) goes the other way: it
+ * stops the writes to an ordinary topic (state `none`), truncates the records that the other
+ * cluster lacks, and makes it a mirror topic. See docs/internals/MIRRORING.md.
  */
 import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, type MirrorState, mirrorStateConfig, type Result } from '@naru/model'

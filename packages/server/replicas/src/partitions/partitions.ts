@@ -1,14 +1,11 @@
 /**
  * Keeps this broker's replicas in step with the cluster's metadata, and looks them up for requests.
  *
- * Committed metadata records first update the *image*, the metadata in memory, and then arrive at
- * `applyRecords`. A new leader or ISR, as in a failover, goes straight to the existing
- * `LocalReplica`, which changes its role. Other changes *reconcile* the topic: replica-set.ts
- * creates and deletes logs until they match the image. Changes run one at a time and may wait for a
- * disk, so the replicas can be behind the image, and lookups check both.
- *
- * A restored cluster is *held*, and serves no records, until it has taken over its object store
- * (docs/internals/CLUSTER-RESTORE.md).
+ * Committed metadata records first update the image, and then arrive at `applyRecords`. A new
+ * leader or ISR, as in a failover, goes straight to the existing `LocalReplica`, which changes its
+ * role. Other changes *reconcile* the topic: replica-set.ts creates and deletes logs until they
+ * match the image. Changes run one at a time and may wait for a disk, so the replicas can be behind
+ * the image, and lookups check both.
  */
 
 import { SerialQueue } from '@naru/async'

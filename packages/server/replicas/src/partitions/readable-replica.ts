@@ -2,7 +2,7 @@
  * The consumer-visible view of a replica, and validation of fetch positions against it.
  *
  * The older records of a tiered partition are in the object store. Their offsets and leader epochs
- * are listed in an object, the *manifest*, which only the leader reads.
+ * are listed in the manifest, which only the leader reads.
  */
 import { clamp, min } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'

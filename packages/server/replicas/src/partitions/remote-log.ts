@@ -1,10 +1,10 @@
 /**
  * The interfaces through which a replica uses tiered storage, which `@naru/tiering` implements.
  *
- * A tiered partition has its newest records in the local log, and its older ones in a *remote log*
- * in an object store (the bucket). One object, the *manifest*, lists the remote segments and has
- * the partition's log start offset. Only the leader opens the remote log. The numbered rules are
- * those of docs/internals/TIERED-STORAGE.md.
+ * A tiered partition has its newest records in the local log, and its older ones in a remote log in
+ * an object store (the bucket). The manifest lists the remote segments and has the partition's log
+ * start offset. Only the leader opens the remote log. The numbered rules are those of
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { sleep } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError, type ReadRequest } from '@naru/log'

@@ -1,6 +1,6 @@
 /**
  * Matches the logs on disk with the replicas that the metadata assigns to this broker. A log is
- * deleted only with proof that it is obsolete. Any other unexpected log is *stray*: it may be the
+ * deleted only with proof that it is obsolete. Any other unexpected log is stray: it may be the
  * last copy of its records, so it is renamed and left to the operator.
  */
 

@@ -1,8 +1,4 @@
-/**
- * The states of a `LocalReplica`, and the transitions between them. A restored cluster is *held*,
- * and serves no records, until it has taken over its object store
- * (docs/internals/CLUSTER-RESTORE.md).
- */
+/** The states of a `LocalReplica`, and the transitions between them. */
 import { assert } from '@naru/base'
 import type { KafkaError } from '@naru/model'
 import type { FollowerReplica, LeaderReplica } from '@naru/replication'

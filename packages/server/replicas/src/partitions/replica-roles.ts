@@ -1,6 +1,6 @@
 /**
- * Creates the *role* of a local replica for one leader epoch: a leader or a follower, each made of
- * a state machine (`core`) and the object that performs its I/O.
+ * Creates the role of a local replica for one leader epoch. A leader and a follower are each made
+ * of a state machine (`core`) and the object that performs its I/O.
  */
 
 import { type Clock, clamp, type Logger, max } from '@naru/base'
@@ -92,9 +92,9 @@ export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
   /** False while this broker may have been fenced and replaced without knowing it. */
   isTrusted(): boolean
   /**
-   * Whether the cluster is *held*: it was restored, and has yet to take over its object store. No
-   * replica leads or opens its remote log meanwhile. A replica that led before the hold needs a new
-   * leader epoch afterwards, because it has forgotten its followers and ISR proposals.
+   * Whether the cluster is held. No replica leads or opens its remote log meanwhile. A replica that
+   * led before the hold needs a new leader epoch afterwards, because it has forgotten its followers
+   * and ISR proposals.
    */
   isHeld?(): boolean
   follow(replica: FollowerReplica): void

@@ -4,7 +4,7 @@
  * Two things wait after a startup. A missing log is not created until its loss has been *reported*
  * to the controller (lost-replicas.ts), which might otherwise elect the empty replica. And a log in
  * another directory than the assigned one stays until the directories are *settled*, which follows
- * the broker's registration. replica-logs.ts explains *stray* logs.
+ * the broker's registration.
  */
 import { mapConcurrently } from '@naru/async'
 import { type Logger, TimeSlicer } from '@naru/base'

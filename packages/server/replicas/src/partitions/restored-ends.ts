@@ -1,10 +1,10 @@
 /**
  * Asks leaders at which offset a restore or a quorum recovery has cut off their partitions.
  *
- * Such an event takes the cluster back in time and begins a new *history*, in which new records
- * reuse the lost offsets. A group that had committed offset 120 of a log that was restored to 100
- * must continue at 100, or it would skip 20 new records. Each history has higher leader epochs than
- * the one before, so the cut is where the epochs below its `firstLeaderEpoch` end.
+ * Such an event takes the cluster back in time and begins a new history, in which new records reuse
+ * the lost offsets. A group that had committed offset 120 of a log that was restored to 100 must
+ * continue at 100, or it would skip 20 new records. Each history has higher leader epochs than the
+ * one before, so the cut is where the epochs below its `firstLeaderEpoch` end.
  */
 import type { MetadataImage } from '@naru/metadata'
 import { isError, LEADER_EPOCHS_PER_HISTORY, type TopicPartition } from '@naru/model'

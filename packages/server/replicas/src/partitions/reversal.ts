@@ -1,9 +1,8 @@
 /**
- * A replica's part in a *reversal*, which turns an ordinary topic into a mirror of another
- * cluster's topic, and removes the records that the other cluster lacks. Those records are
- * committed, so a follower would not truncate them at its leader's request. The metadata therefore
- * names an offset and a leader epoch, and every replica truncates its own log. See
- * docs/internals/MIRRORING.md.
+ * A replica's part in a reversal, which turns an ordinary topic into a mirror of another cluster's
+ * topic, and removes the records that the other cluster lacks. Those records are committed, so a
+ * follower would not truncate them at its leader's request. The metadata therefore names an offset
+ * and a leader epoch, and every replica truncates its own log. See docs/internals/MIRRORING.md.
  */
 import { sleep } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError } from '@naru/log'

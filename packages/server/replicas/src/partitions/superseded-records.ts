@@ -1,10 +1,9 @@
 /**
  * Copies records to the directory `superseded` before a follower truncates them.
  *
- * A restore or a quorum recovery takes the cluster back in time, and begins a new *history* with
- * higher leader epochs. A follower may still have records of the old history that its leader lacks.
- * Unlike in an ordinary truncation, they may have been acknowledged, and this may be their last
- * copy.
+ * After a restore or a quorum recovery, a follower may still have records of the old history that
+ * its leader lacks. Unlike in an ordinary truncation, they may have been acknowledged, and this may
+ * be their last copy.
  */
 import { escapeFileName, type FileSystem, FileSystemError, type Logger } from '@naru/base'
 import { copyLogTail, type Log, type LogDirectory, LogDirectoryError } from '@naru/log'

@@ -1,8 +1,8 @@
 /**
  * The offsets and leader epochs of a partition as clients see them. A tiered partition begins
  * before its local log, in a remote log (see remote-log.ts). A client that was given the start of
- * the local log would skip the older records. The true start is in the remote log's *manifest*, so
- * it may be unknown on a follower, and on a leader that has yet to read the manifest.
+ * the local log would skip the older records. The true start is in the remote log's manifest, so it
+ * may be unknown on a follower, and on a leader that has yet to read the manifest.
  */
 import { max, min } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'

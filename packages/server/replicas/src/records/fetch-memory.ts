@@ -1,6 +1,6 @@
 /**
  * Charges the records of a fetch response to the broker's memory pool, which bounds the memory of
- * all requests and responses. A *lease* is a reservation in that pool.
+ * all requests and responses.
  */
 import type { BufferPool, MemoryLease, MemoryPool } from '@naru/base'
 

@@ -2,8 +2,8 @@
  * Serves a consumer's fetch of several partitions. If fewer than `minBytes` are available, the
  * fetch *parks*: it waits until a replica changes or `maxWaitMs` expires, and then reads again.
  *
- * Old records of a tiered partition are only in its *remote log*, in an object store (the bucket).
- * Reading them returns nothing at first and starts a download, whose end wakes the fetch.
+ * Old records of a tiered partition are only in its remote log. Reading them returns nothing at
+ * first and starts a download, whose end wakes the fetch.
  */
 import { type Clock, max, TimeSlicer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'

@@ -1,8 +1,4 @@
-/**
- * Validates and creates dead-letter topics, and appends to their leaders on any broker. A *dead
- * letter* is a record in a separate topic that reports a record which a share group has given up
- * on.
- */
+/** Validates and creates dead-letter topics, and appends to their leaders on any broker. */
 import { type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {

@@ -1,7 +1,6 @@
 /**
- * Writes *dead letters* (KIP-1191): records in a separate topic, each of which reports a record
- * that a share group has given up on. A letter names the original in its headers, and includes a
- * *copy* of its content if the group is configured so.
+ * Writes dead letters (KIP-1191). A letter names the original in its headers, and includes a copy
+ * of its content if the group is configured so.
  */
 import { Semaphore } from '@naru/async'
 import { type Clock, type Logger, type MemoryPool, principalShare } from '@naru/base'

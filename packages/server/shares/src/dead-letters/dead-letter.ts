@@ -1,7 +1,4 @@
-/**
- * The format of a *dead letter* (KIP-1191): a record in a separate topic that reports a record
- * which a share group has given up on.
- */
+/** The format of a dead letter (KIP-1191). */
 import { deadLetterErrorHeader, deadLetterTopicIdHeader, type TopicId } from '@naru/model'
 import type { Record, RecordHeader } from '@naru/records'
 import type { DeadLetterCause } from '@naru/share-partition'

@@ -1,7 +1,4 @@
-/**
- * A *dead letter* is a record in a separate topic that reports a record which a share group has
- * given up on. The letter can include a *copy* of the original, which this file reads from the log.
- */
+/** Reads a failed record from the log, so that its dead letter can include a copy of it. */
 import { DecodeError, type MemoryLease } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import {

@@ -23,8 +23,7 @@ export interface ArchiverOptions extends Omit<DeadLetterRequest, 'ranges' | 'set
 
 /**
  * Writes the dead letters of one share-partition, and then *archives* their records, which marks
- * them as finished. A dead letter is a record in another topic that reports a failed record. A
- * crash between the two steps repeats a dead letter, but never loses one.
+ * them as finished. A crash between the two steps repeats a dead letter, but never loses one.
  */
 export class Archiver {
   readonly #options: ArchiverOptions

@@ -1,7 +1,3 @@
-/**
- * A *share-partition* is the delivery state of one share group for one partition. Its *window*
- * reaches from its first unfinished record to where it continues to read new records.
- */
 import type { DecodedBatch } from './decoded-batch.ts'
 
 /** The batch at the end of the window, and those from which records are being retried. */

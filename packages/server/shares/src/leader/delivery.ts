@@ -1,15 +1,15 @@
 /**
  * Delivers the records of one partition to the members of one share group (a queue, KIP-932).
  *
- * A member *acquires* records, which locks them for a limited time, and then acknowledges them.
- * Each acquisition uses one of a record's delivery attempts. `SharePartition` is the pure state
- * machine that tracks this. This class performs its I/O: it reads the log, runs the timer for locks
- * and delays, applies the group's rate limit (`Permits`), moves records that keep failing to the
+ * A member acquires records, which locks them for a limited time, and then acknowledges them. Each
+ * acquisition uses one of a record's delivery attempts. `SharePartition` is the pure state machine
+ * that tracks this. This class performs its I/O: it reads the log, runs the timer for locks and
+ * delays, applies the group's rate limit (`Permits`), moves records that keep failing to the
  * dead-letter topic (`Archiver`), and stores the state with the coordinator (`StateWriter`). To
  * *commit* means to wait for such a write, which must happen before a member gets its response.
  *
  * Records that are due for another attempt can be scattered over the log, so one fetch may need
- * several reads. These form its *turn*, and only one fetch has the turn at a time.
+ * several reads. These form its turn, and only one fetch has the turn at a time.
  *
  * Invariant: within a turn, records are acquired in ascending order of offsets, even if earlier
  * records become available between two reads. A response must list its batches in that order.

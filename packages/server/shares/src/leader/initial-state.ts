@@ -1,7 +1,7 @@
 /**
  * Decides where the leader of a partition begins to deliver to a share group. The leader continues
  * from the stored state, as far as that still matches its log. Without stored state, it applies
- * `share.auto.offset.reset`. ports.ts defines the snapshot and its end offset.
+ * `share.auto.offset.reset`.
  */
 import { type Clock, max } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'

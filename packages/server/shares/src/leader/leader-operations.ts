@@ -1,8 +1,4 @@
-/**
- * The inter-broker operations of the leaders of share-partitions. A *share-partition* is the
- * delivery state of one share group for one partition. A *lineage* lists the latest leader epochs
- * below an offset, and so identifies the records there.
- */
+/** The inter-broker operations of the leaders of share-partitions. */
 import type { MetadataRuntime } from '@naru/consensus'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { int32, int64, string, struct, uuid } from '@naru/protocol'

@@ -1,7 +1,6 @@
 /**
- * A *share-partition* is the delivery state of one share group for one partition. Its `endOffset`
- * is where the group's new records begin, so a read below it is for records that have been waiting,
- * as for a retry.
+ * The `endOffset` of a share-partition is where the group's new records begin, so a read below it
+ * is for records that have been waiting, as for a retry.
  */
 import { isError, type KafkaError, type Result } from '@naru/model'
 import { baseOffsetAt, batchSizeAt, endOffsetOf } from '@naru/records'

@@ -2,9 +2,9 @@
  * The fetching part of one ShareFetch request.
  *
  * A *pass* visits the partitions of the session, and acquires (locks) records in those where this
- * fetch gets the *turn* to read (`turn-queue.ts`). If a pass finds nothing, the fetch is *parked*
- * until records arrive. Acquired records are sent only after the share coordinator has committed a
- * write of the state, which proves that this broker still leads. Their locks run meanwhile, so an
+ * fetch gets the turn to read (`turn-queue.ts`). If a pass finds nothing, the fetch is parked until
+ * records arrive. Acquired records are sent only after the share coordinator has committed a write
+ * of the state, which proves that this broker still leads. Their locks run meanwhile, so an
  * acquisition that cannot be sent in time is *cancelled*, which costs no delivery attempt.
  */
 import type { Clock } from '@naru/base'

@@ -1,9 +1,9 @@
 /**
- * Loads and unloads a *share-partition*: the delivery state of one share group for one partition.
+ * Loads and unloads a share-partition.
  *
  * The partition's leader delivers the records (`delivery.ts`), but the group's share coordinator
  * stores the state. Only the latest load may write that state. After another load, an offset reset
- * or a deletion, the coordinator rejects this leader's writes as *fenced*. The leader gets no other
+ * or a deletion, the coordinator rejects this leader's writes as fenced. The leader gets no other
  * notice of these events, so it sometimes writes unchanged state just to find out. See
  * docs/internals/SHARE-GROUPS.md.
  */

@@ -1,6 +1,6 @@
 /**
- * Handles ShareFetch and ShareAcknowledge on a partition leader (KIP-932). A *share-partition* is
- * the delivery state of one group for one partition, and has a `ShareLeader` while it is loaded.
+ * Handles ShareFetch and ShareAcknowledge on a partition leader (KIP-932). Each share-partition has
+ * a `ShareLeader` while it is loaded.
  *
  * Unlike Kafka's clients, Naru's workers keep their record locks when the leader changes. The new
  * leader *inherits* these locks from the stored state, and lists them in its responses until the

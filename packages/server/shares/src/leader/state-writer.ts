@@ -1,7 +1,6 @@
 /**
- * A *share-partition* is the delivery state of one share group for one partition. Its *snapshot*
- * has an *end offset*, from which on no record has been delivered to the group. This is not the end
- * of the log. Earlier records are finished unless the state lists them.
+ * The end offset of a share-partition's snapshot is not the end of the log. The records below the
+ * end offset are finished unless the state lists them.
  */
 import { assert, backoffMs, type Clock, sleep } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
@@ -35,9 +34,8 @@ export function isFenced(error: KafkaError): boolean {
 
 /**
  * Sends the state of one share-partition to its share coordinator. A write has the whole snapshot,
- * and those *pages* (separately stored lists of unfinished records) that have changed. One write is
- * in flight at a time, and the next covers all the changes made meanwhile. Failed writes are
- * retried until the writer is closed.
+ * and those pages that have changed. One write is in flight at a time, and the next covers all the
+ * changes made meanwhile. Failed writes are retried until the writer is closed.
  */
 export class StateWriter {
   readonly #options: StateWriterOptions

@@ -1,7 +1,3 @@
-/**
- * A *share-partition* is the delivery state of one share group for one partition. A fetch is
- * *parked* while it waits for records.
- */
 import type { Clock, Timer } from '@naru/base'
 
 /** How long woken watchers have to fetch before more are woken. */

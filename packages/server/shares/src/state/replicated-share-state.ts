@@ -1,7 +1,4 @@
-/**
- * The `ShareStateStore` of a broker: sends each call to the share coordinator of its group.
- * ports.ts defines share-partitions, snapshots and pages.
- */
+/** The `ShareStateStore` of a broker: sends each call to the share coordinator of its group. */
 
 import { max } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'

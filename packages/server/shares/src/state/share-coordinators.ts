@@ -2,7 +2,7 @@
  * The share groups whose state this broker keeps: those in the partitions of `__share_group_state`
  * that it leads.
  *
- * A group's existence is known to its *group* coordinator, which may be another broker. That one is
+ * A group's existence is known to its group coordinator, which may be another broker. That one is
  * asked before state is created. A periodic *sweep* asks it too, and deletes *orphaned* state,
  * whose group no longer exists. See docs/internals/SHARE-GROUPS.md.
  */

@@ -1,8 +1,4 @@
-/**
- * The inter-broker operations of the share coordinators. ports.ts defines snapshots, their end
- * offsets, and pages. A *lineage* lists the latest leader epochs below an offset, and so identifies
- * the records there.
- */
+/** The inter-broker operations of the share coordinators. */
 import type { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
 import { isError } from '@naru/model'
 import {

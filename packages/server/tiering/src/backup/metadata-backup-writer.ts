@@ -1,6 +1,6 @@
 /**
  * Copies the cluster's metadata to the object store whenever it has changed. stored-metadata.ts
- * describes the object, and the *stamp* that each write announces.
+ * describes the object, and the stamp that each write announces.
  */
 import { TimeSlicer } from '@naru/base'
 import { backUpInSteps, historyIdOf, type MetadataBackup } from '@naru/metadata'

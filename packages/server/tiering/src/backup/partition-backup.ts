@@ -2,9 +2,9 @@
  * Keeps a copy of a compacted partition in the object store, during one leader epoch. Only a
  * restore reads it. See docs/internals/CLUSTER-RESTORE.md.
  *
- * The backup consists of segments and a *manifest* that lists them, which the leader must *claim*
- * before it writes (leader/manifest-writer.ts). Small updates first go into *shared objects*, as
- * *runs* (shared/shared-uploads.ts). A *sweep* deletes unlisted objects and finds lost ones.
+ * The backup consists of segments and a manifest, which the leader must claim before it writes
+ * (leader/manifest-writer.ts). Small updates first go into shared objects, as runs
+ * (shared/shared-uploads.ts). A sweep deletes unlisted objects and finds lost ones.
  */
 import type { Semaphore } from '@naru/async'
 import { mirrorTruncationOf } from '@naru/metadata'

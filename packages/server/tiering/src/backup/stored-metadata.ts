@@ -2,9 +2,8 @@
  * The object that holds the backup of the cluster's metadata.
  *
  * A cluster that starts on old copies of its disks must not overwrite a newer backup. Before each
- * write, a broker therefore *announces* a rising number, the *stamp*, in the metadata log, and then
- * stores it with the backup. A backup whose stamp the log lacks is *ahead* of the cluster.
- * marker.ts explains owner epochs, histories and takeovers.
+ * write, a broker therefore *announces* a new stamp in the metadata log, and then stores it with
+ * the backup. A backup whose stamp the log lacks is ahead of the cluster.
  */
 import { DecodeError, max, type ObjectStore } from '@naru/base'
 import { type MetadataBackup, metadataBackup } from '@naru/metadata'

@@ -10,9 +10,9 @@ import {
 import { rejection } from './source-store.ts'
 
 /**
- * The store that one attempt of `naru storage copy` writes. Until `commit`, the *marker*, which
- * normally names a store's cluster, names that attempt. No cluster then uses the unfinished copy,
- * and a later attempt knows that it may replace the objects.
+ * The store that one attempt of `naru storage copy` writes. Until `commit`, the marker names that
+ * attempt instead of a cluster. No cluster then uses the unfinished copy, and a later attempt knows
+ * that it may replace the objects.
  */
 export class CopyDestination {
   readonly store: ObjectStore

@@ -2,8 +2,8 @@
  * `naru storage copy`: copies an object store while its cluster is using it. A restore takes its
  * store away from the running cluster, so one that must leave that cluster alone needs a copy.
  *
- * The source keeps changing. Each partition is copied as one version of its *manifest* lists it,
- * and starts over if the source deletes one of those objects meanwhile. See rule B7 in
+ * The source keeps changing. Each partition is copied as one version of its manifest lists it, and
+ * starts over if the source deletes one of those objects meanwhile. See rule B7 in
  * docs/internals/CLUSTER-RESTORE.md.
  */
 import { mapConcurrently, pLimit } from '@naru/async'

@@ -1,8 +1,7 @@
 /**
  * Reads one partition from an object store, to restore a single topic. The older records are in the
  * `original` store, as `manifest` lists them. stored-topic.ts has copied the newest ones into
- * segments of a scratch store (`copy`), and `folded` lists both. A partition's *manifest* is the
- * object that lists its data in the object store.
+ * segments of a scratch store (`copy`), and `folded` lists both.
  */
 import { DecodeError, max } from '@naru/base'
 import { AbortedBatches } from '@naru/log'

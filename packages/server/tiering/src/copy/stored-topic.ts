@@ -2,9 +2,9 @@
  * Reads one topic from an object store, as the configs and batches from which `naru topic restore`
  * creates a new topic. See rule B8 in docs/internals/CLUSTER-RESTORE.md.
  *
- * A partition's *manifest* lists its segments, but its newest records may be only in shared
- * objects. A *fold* (shared/fold.ts) turns those into segments. The source must not be changed, so
- * the fold writes to a scratch store.
+ * A partition's manifest lists its segments, but its newest records may be only in shared objects.
+ * A fold (shared/fold.ts) turns those into segments. The source must not be changed, so the fold
+ * writes to a scratch store.
  */
 import { mapConcurrently } from '@naru/async'
 import { type Clock, crc32c, type ObjectStore, type Random } from '@naru/base'

@@ -1,10 +1,10 @@
 /**
  * Erases the objects of deleted topics from the object store.
  *
- * The uploaded records of a tiered topic (its *remote log*) are *retained* for a while after the
- * deletion, so that the topic can be restored, and are then *released*. They are erased only once
- * the backup of the metadata shows the release too. Otherwise a cluster restore would bring back a
- * topic without its records. See rules T9 and T13 in docs/internals/TIERED-STORAGE.md.
+ * The remote log of a tiered topic is retained for a while after the deletion, so that the topic
+ * can be restored, and is then released. Its objects are erased only once the backup of the
+ * metadata shows the release too. Otherwise a cluster restore would bring back a topic without its
+ * records. See rules T9 and T13 in docs/internals/TIERED-STORAGE.md.
  */
 import { type MetadataBackup, retainedLogs, unfinishedRestores } from '@naru/metadata'
 import { isError } from '@naru/model'

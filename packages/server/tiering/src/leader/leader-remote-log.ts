@@ -1,12 +1,11 @@
 /**
  * Maintains a tiered partition's records in the object store, for the duration of one leader epoch.
  *
- * The *manifest* is the object that lists the partition's *extents*: uploaded segments, and pages
- * that list older segments. An upload counts only once the manifest has it. A former leader may
- * still be writing, so each write of the manifest is conditional on its previous version, and a
- * leader first *claims* the manifest for its own epoch. `run` then repeatedly checks that the local
- * log continues the manifest, uploads records, applies retention and deletes unlisted objects.
- * While the store is down, deletions advance a *recorded start offset* in the cluster metadata.
+ * An upload counts only once the manifest lists it. A former leader may still be writing, so each
+ * write of the manifest is conditional on its previous version, and a leader first claims the
+ * manifest for its own epoch. `run` then repeatedly checks that the local log continues the
+ * manifest, uploads records, applies retention and deletes unlisted objects. While the store is
+ * down, deletions advance a *recorded start offset* in the cluster metadata.
  *
  * Invariant: readers and local retention see only a manifest that the store has confirmed.
  * Otherwise, the broker could delete the only copy of a record.

@@ -9,12 +9,11 @@ import type { SweepTarget } from './sweeper.ts'
 
 /**
  * Compares a partition's manifest with its part of the broker's listing of the store (sweeper.ts).
- * If they differ, it requests a *sweep* of that partition, which deletes unlisted objects and
- * confirms lost ones. An unchanged partition thus causes no requests of its own.
+ * If they differ, it requests a sweep of that partition. An unchanged partition thus causes no
+ * requests of its own.
  *
  * A review itself deletes nothing. The store may have been rolled back, so the manifest in memory
- * can be trusted only after the leader has written it again, which precedes the sweep. A
- * partition's *manifest* is the object that lists its data in the object store.
+ * can be trusted only after the leader has written it again, which precedes the sweep.
  */
 export class ListingReview {
   readonly #objects: PartitionObjects

@@ -1,9 +1,8 @@
 /**
  * Tracks a partition's *losses*: objects that its manifest lists, but that are missing or corrupt.
  *
- * Reads and `naru storage verify` report losses. A *sweep* lists the partition's objects, deletes
- * the unneeded ones, checks whether the known losses persist, and looks for a new one. See rule T10
- * in docs/internals/TIERED-STORAGE.md.
+ * Reads and `naru storage verify` report losses. A sweep checks whether the known losses persist,
+ * and looks for a new one. See rule T10 in docs/internals/TIERED-STORAGE.md.
  */
 import {
   type Extent,

@@ -1,12 +1,12 @@
 /**
- * Writes the *manifest*, the object that lists a partition's segments in the store.
+ * Writes a partition's manifest.
  *
  * A former leader may still be writing, so each write is conditional on the version last seen, and
- * a leader first *claims* the manifest by storing its epochs in it, which after a clean election
- * may wait for its first change. The store's *owner epoch* (marker.ts) shuts out a replaced cluster
- * as the leader epoch does a replaced leader. A *fold* adds the *runs* of records that are only in
- * shared objects (shared/fold.ts). The numbered rules are in TIERED-STORAGE.md and
- * CLUSTER-RESTORE.md in docs/internals.
+ * a leader first claims the manifest by storing its epochs in it, which after a clean election may
+ * wait for its first change. The store's owner epoch (marker.ts) shuts out a replaced cluster as
+ * the leader epoch does a replaced leader. A fold adds the runs of records that are only in shared
+ * objects (shared/fold.ts). The numbered rules are in TIERED-STORAGE.md and CLUSTER-RESTORE.md in
+ * docs/internals.
  */
 import { assert } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'

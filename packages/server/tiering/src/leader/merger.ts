@@ -2,9 +2,9 @@
  * Merges a partition's adjacent small segments in the object store, in the background.
  *
  * A merge downloads its *sources*, uploads one segment with the same batches, and swaps it in with
- * one write of the manifest (partition-objects.ts explains manifests, pages and extents). It never
- * crosses a *barrier*: an offset next to an unreadable segment, or between two that disagree about
- * an aborted transaction. See "Merges" in docs/internals/TIERED-STORAGE.md.
+ * one write of the manifest. It never crosses a *barrier*: an offset next to an unreadable segment,
+ * or between two that disagree about an aborted transaction. See "Merges" in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { mapConcurrently, type Semaphore } from '@naru/async'
 import { backoffMs, DecodeError, type Logger, max, TimeSlicer } from '@naru/base'

@@ -1,7 +1,7 @@
 /**
  * Lets a tiered partition delete records while the object store is unavailable.
  *
- * The log start offset is normally stored in the *manifest*, in the object store, before any local
+ * The log start offset is normally stored in the manifest, in the object store, before any local
  * record is deleted. In an outage, retention would stop and the disks would fill. The leader then
  * *records* the offset in the cluster's metadata instead, where every later leader finds it, until
  * the manifest has caught up. See "Outages and full disks" in docs/internals/TIERED-STORAGE.md.

@@ -1,6 +1,6 @@
 /**
  * Applies retention to a whole tiered partition: first the segments in the object store, which its
- * *manifest* lists, and then the *local tail* of records that are not uploaded yet.
+ * manifest lists, and then the *local tail* of records that are not uploaded yet.
  */
 import { max } from '@naru/base'
 import {

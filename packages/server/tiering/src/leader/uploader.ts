@@ -1,9 +1,8 @@
 /**
- * Uploads the new records of a tiered partition, once in each *round* of its leader's loop.
+ * Uploads the new records of a tiered partition, once in each round of its leader's loop.
  *
- * Records become *segments*, which count once the partition's *manifest* lists them. Until a
- * segment is due, a quiet partition instead adds them as a *run* to an object that it shares with
- * other partitions (shared/shared-uploads.ts).
+ * Records become segments, which count once the partition's manifest lists them. Until a segment is
+ * due, a quiet partition instead adds them as a run to a shared object (shared/shared-uploads.ts).
  */
 import type { Semaphore } from '@naru/async'
 import type { Clock, Random } from '@naru/base'

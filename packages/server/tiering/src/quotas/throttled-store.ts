@@ -4,8 +4,7 @@ import type { RemoteQuota } from './remote-quota.ts'
 /**
  * Delays each upload of records until `quota` admits it. The store's timeout starts only then. The
  * lists of segments (pages and manifests) never wait. They have no records, and a new leader may
- * have to write its manifest before it can lead. A partition's *manifest* is the object that lists
- * its data in the object store.
+ * have to write its manifest before it can lead.
  */
 export function throttleUploads(store: ObjectStore, quota: RemoteQuota): ObjectStore {
   const upload = (key: string, parts: readonly Buffer[]) =>

@@ -1,7 +1,4 @@
-/**
- * A segment in the object store consists of *chunks*, which are batches under one checksum, and an
- * index of them. A *block* is a range of chunks that is downloaded and cached as a unit.
- */
+/** Divides a remote segment into blocks. */
 import { firstIndexWhere, min } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { baseOffsetAt, batchSizeAt, lastOffsetAt, type TransactionRange } from '@naru/records'

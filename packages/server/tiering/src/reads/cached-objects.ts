@@ -1,9 +1,8 @@
 /**
  * Downloads and caches what a read of one partition needs from the object store. The manifest leads
- * to a segment, possibly through a *page* (partition-objects.ts), and the segment's index to a
- * *block* of batches (block.ts). Each download waits for its turn with a *ticket* (ticket.ts). A
- * *pinned* block cannot be evicted from the cache. A partition's *manifest* is the object that
- * lists its data in the object store.
+ * to a segment, possibly through a page, and the segment's index to a block of batches (block.ts).
+ * Each download waits for its turn with a ticket (ticket.ts). A *pinned* block cannot be evicted
+ * from the cache.
  */
 import { firstIndexWhere, max, min, ObjectStoreError } from '@naru/base'
 import {

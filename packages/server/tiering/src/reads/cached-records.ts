@@ -1,4 +1,4 @@
-/** Serves a fetch from the cached *blocks*, the downloaded parts of remote segments (block.ts). */
+/** Serves a fetch from the cached blocks (block.ts). */
 import { min } from '@naru/base'
 import type { ReadRequest } from '@naru/log'
 import { endOffsetOf } from '@naru/records'

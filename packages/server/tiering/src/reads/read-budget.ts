@@ -1,10 +1,10 @@
 /**
  * Decides which reader may download from the object store next, so that none crowds out the others.
  *
- * Each reader has an *account*. It queues a *claim* for the bytes of a download, which is *urgent*
- * if a fetch is waiting, and otherwise read-ahead. A granted claim becomes a *lease*, which lasts
- * until the bytes are read. A lease can be *revoked* to make room for an urgent claim. See "Reads"
- * in docs/internals/TIERED-STORAGE.md.
+ * Each reader has an *account*. It queues a *budget claim* for the bytes of a download, which is
+ * *urgent* if a fetch is waiting, and otherwise read-ahead. A granted claim becomes a lease, which
+ * lasts until the bytes are read. A lease can be *revoked* to make room for an urgent claim. See
+ * "Reads" in docs/internals/TIERED-STORAGE.md.
  */
 import type { Clock, Timer } from '@naru/base'
 import type { ReadLimits } from './read-limits.ts'

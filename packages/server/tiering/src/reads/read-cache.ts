@@ -16,8 +16,7 @@ interface Queue {
 
 /**
  * One broker's LRU cache of blocks, indexes and pages. Pinned entries are never evicted. Each pin
- * has a lease of the `ReadBudget`, which keeps them within the capacity. A *lease* is a reservation
- * of memory (read-budget.ts).
+ * has a lease of the `ReadBudget`, which keeps them within the capacity.
  */
 export class ReadCache {
   readonly limits: ReadLimits

@@ -1,11 +1,11 @@
 /**
  * Downloads records from the object store before a consumer asks for them.
  *
- * A *reader* is one client, and has a *stream* for each partition that it reads. Every attempt of a
- * fetch is a *poll*, which hits or misses the cache. The stream keeps a *window* of *blocks*
- * (ranges of a segment) ahead of the reader, about as large as what it has consumed in the last
- * second. A block is *planned* once its end offset is known, and only then can the next one be
- * requested. See "Reads" in docs/internals/TIERED-STORAGE.md.
+ * A *reader* is one client, and has a stream for each partition that it reads. Every attempt of a
+ * fetch is a *poll*, which hits or misses the cache. The stream keeps a *window* of blocks ahead of
+ * the reader, about as large as what it has consumed in the last second. A block is *planned* once
+ * its end offset is known, and only then can the next one be requested. See "Reads" in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import type { Clock, Timer } from '@naru/base'
 import type { ReadLimits } from './read-limits.ts'

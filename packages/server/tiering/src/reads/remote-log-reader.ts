@@ -3,8 +3,8 @@
  *
  * A fetch calls `poll`, which never waits: it returns cached records, or starts a download whose
  * end wakes the fetch. `read` and `search` serve occasional lookups, and wait for a limited time.
- * All find their objects through the partition's *manifest*. See read-stream.ts for *streams* and
- * *blocks*, ticket.ts for *tickets*, and "Reads" in docs/internals/TIERED-STORAGE.md.
+ * All find their objects through the partition's manifest. See read-stream.ts, ticket.ts, and
+ * "Reads" in docs/internals/TIERED-STORAGE.md.
  */
 import type { Clock, Logger } from '@naru/base'
 import type { ReadRequest } from '@naru/log'

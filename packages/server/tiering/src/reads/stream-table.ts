@@ -10,8 +10,8 @@ export interface StreamTableOptions extends Pick<ReadStreamOptions, 'source' | '
 }
 
 /**
- * The *streams* of one partition, each of which reads ahead for a client (read-stream.ts). A fetch
- * does not say which stream it continues, so that is found by its client and offset.
+ * The streams of one partition (read-stream.ts). A fetch does not say which stream it continues, so
+ * that is found by its client and offset.
  */
 export class StreamTable {
   readonly #options: StreamTableOptions

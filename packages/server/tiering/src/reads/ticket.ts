@@ -1,8 +1,8 @@
 /**
  * One read's place in the queue of the `ReadBudget`, which limits downloads from the object store.
  * Reaching a block of records may take several downloads: a list of segments, an index, and the
- * block. The ticket obtains a *lease* (reserved memory) for each in turn, and can keep the last one
- * until the block has been read.
+ * block. The ticket obtains a lease for each in turn, and can keep the last one until the block has
+ * been read.
  */
 import type { Account, Claim, Lease, ReadBudget } from './read-budget.ts'
 import { entryOverheadBytes } from './read-limits.ts'

@@ -1,11 +1,9 @@
 /**
- * Reconstructs a lost *page*, an object that lists older segments of a partition's remote log.
+ * Reconstructs a lost page of a remote log.
  *
  * Its segments are probably intact, but are now *orphans*, which nothing lists. So are the remains
  * of failed uploads and of truncations, which may have other records at the same offsets. They are
  * distinguished by their names, their indexes and the leader epochs of their batches.
- *
- * A partition's *manifest* is the object that lists its data in the object store.
  */
 import { mapConcurrently } from '@naru/async'
 import { DecodeError, max, min } from '@naru/base'

@@ -1,7 +1,6 @@
 /**
  * Plans the repair of a partition that has missing or corrupt objects in the store. The plan
- * divides its offsets into *pieces*, by where their records can still be found. Writes nothing.
- * partition-objects.ts explains manifests, pages and extents.
+ * divides its offsets into pieces. Writes nothing.
  */
 import { max, min } from '@naru/base'
 import type { Log } from '@naru/log'

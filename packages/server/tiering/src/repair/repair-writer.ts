@@ -1,8 +1,7 @@
 /**
- * Uploads new segments for the *pieces* of a repair plan (repair-plan.ts). Lost records become
- * empty batches (fillers), which consumers pass over. The uploads take effect only when the caller
- * lists them in the partition's manifest. A partition's *manifest* is the object that lists its
- * data in the object store.
+ * Uploads new segments for the pieces of a repair plan (repair-plan.ts). Lost records become empty
+ * batches (fillers), which consumers pass over. The uploads take effect only when the caller lists
+ * them in the partition's manifest.
  */
 import type { Semaphore } from '@naru/async'
 import { DecodeError, min, type Random } from '@naru/base'

@@ -1,8 +1,7 @@
 /**
  * `naru storage repair`, on the leader of a partition: replaces missing and corrupt objects in the
  * store with what can still be read from them or from the local log. The other offsets are given
- * up, but only if the request names them. One write of the *manifest*, the list of the partition's
- * objects, commits the repair.
+ * up, but only if the request names them. One write of the manifest commits the repair.
  */
 import type { Logger } from '@naru/base'
 import { type KafkaError, kafkaErrors, type Result } from '@naru/model'

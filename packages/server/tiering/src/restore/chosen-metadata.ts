@@ -1,10 +1,7 @@
 /**
  * Decides whether a restore uses the metadata on the brokers' disks, or its backup in the object
- * store. If the backup has changes that the disks lack, an operator makes the *choice* between
- * them. The *takeover* then shuts the old cluster out of the store (cluster-restorer.ts).
- *
- * A backup's *stamp* is a rising number that its writer first records in the metadata log. A
- * partition's *manifest* is the object that lists its data in the object store.
+ * store. If the backup has changes that the disks lack, an operator makes the choice between them.
+ * The takeover then shuts the old cluster out of the store (cluster-restorer.ts).
  */
 import { max } from '@naru/base'
 import { backUpMetadata, type ClusterRestore, type MetadataBackup, wasEmpty } from '@naru/metadata'

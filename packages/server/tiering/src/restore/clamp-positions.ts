@@ -5,8 +5,6 @@
  * records reuse the offsets from 100 on, and the group would skip 20 of them. The restore therefore
  * appends *corrections* to the backups of the topics that store committed offsets and the state of
  * share groups, before any coordinator loads them.
- *
- * A partition's *manifest* is the object that lists its data in the object store.
  */
 import { copyBytes, DecodeError } from '@naru/base'
 import { groupRecordCodec } from '@naru/group-coordinator'

@@ -2,10 +2,10 @@
  * Restores a cluster that has started on empty or outdated disks, using its object store.
  *
  * A *survey* first compares the store with the disks, and writes nothing. If the store has
- * something that outdated disks lack, an operator must make the *choice* of which side prevails.
- * The *takeover* then writes a higher owner epoch (marker.ts) into the store, which shuts out the
- * old cluster, and stores a *report* of what to restore. The cluster is *held*, and serves no
- * records, until that report is applied to the metadata. See docs/internals/CLUSTER-RESTORE.md.
+ * something that outdated disks lack, an operator must make the choice of which side prevails. The
+ * takeover then writes a higher owner epoch (marker.ts) into the store, which shuts out the old
+ * cluster, and stores a report of what to restore. The cluster is held, and serves no records,
+ * until that report is applied to the metadata. See docs/internals/CLUSTER-RESTORE.md.
  */
 import { sleep } from '@naru/base'
 import {

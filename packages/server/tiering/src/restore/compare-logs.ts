@@ -1,9 +1,7 @@
 /**
  * Lets a restore find out whether the object store has records that the disks lack. It sends a
- * partition's *manifest*, the list of its uploaded records, to the assigned leader, which compares
- * it with its log. That replica serves no clients yet, because the cluster is held for the restore.
- * A restored cluster is *held*, and serves no records, until it has taken over its object store
- * (docs/internals/CLUSTER-RESTORE.md).
+ * partition's manifest to the assigned leader, which compares it with its log. That replica serves
+ * no clients yet, because the cluster is held for the restore.
  */
 import { max, min } from '@naru/base'
 import { batchForTimestamp, bytesFrom } from '@naru/log'

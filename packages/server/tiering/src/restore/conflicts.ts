@@ -1,8 +1,8 @@
 /**
  * When a restore finds that the brokers' disks and the object store differ, an operator chooses
- * which side prevails. A *conflict* describes something that one choice loses: `lostBy: 'disks'`
+ * which side prevails. A conflict describes something that one choice loses: `lostBy: 'disks'`
  * means that it is lost by choosing the disks. Only a conflict of that kind makes the restore wait
- * for a choice. A partition's *manifest* lists what the store has of it.
+ * for a choice.
  */
 import { min, pluralize } from '@naru/base'
 import { countOwnSettings, isRetained, type MetadataBackup, topicDifferences } from '@naru/metadata'

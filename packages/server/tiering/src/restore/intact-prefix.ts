@@ -1,8 +1,7 @@
 /**
  * Keeps a restore from trusting a manifest whose objects are missing or corrupt. Lost records at
- * the end of a partition are cut off, and earlier losses are recorded for a repair.
- * partition-objects.ts explains manifests and pages. A partition's *manifest* is the object that
- * lists its data in the object store. Rule T3 is in docs/internals/TIERED-STORAGE.md.
+ * the end of a partition are cut off, and earlier losses are recorded for a repair. Rule T3 is in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { max } from '@naru/base'
 import { isPage, type Manifest, truncateEnd } from '@naru/remote-log'

@@ -1,8 +1,7 @@
 /**
- * The *report* of a cluster restore: what becomes of each topic, and what is lost. It is shown to
- * the operator, and kept in the object store so that an interrupted restore continues with the same
- * plan. cluster-restorer.ts explains the takeover, and the choice between disks and store. A
- * partition's *manifest* is the object that lists its data in the object store.
+ * The report of a cluster restore: what becomes of each topic, and what is lost. It is shown to the
+ * operator, and kept in the object store so that an interrupted restore continues with the same
+ * plan.
  */
 import { max } from '@naru/base'
 import type { RetentionPolicy } from '@naru/log'

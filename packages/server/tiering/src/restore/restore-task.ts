@@ -6,10 +6,7 @@ import { toTieringError } from '../errors.ts'
 import type { ClusterPorts } from '../ports.ts'
 import type { ClusterRestorer } from './cluster-restorer.ts'
 
-/**
- * An attempt reads every manifest, so it is rare unless the metadata has changed. A partition's
- * *manifest* is the object that lists its data in the object store.
- */
+/** An attempt reads every manifest, so it is rare unless the metadata has changed. */
 const tasksPerAttempt = 30
 
 /**

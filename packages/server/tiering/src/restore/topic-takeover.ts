@@ -1,11 +1,11 @@
 /**
- * One topic's part in a cluster restore, whose terms cluster-restorer.ts explains.
+ * One topic's part in a cluster restore (cluster-restorer.ts).
  *
- * The store has a *remote log* of a tiered topic, a *backup* of a compacted one, and nothing of
- * others. Each partition's *manifest*, the list of its objects, is compared with the leader's log,
- * *amended* to fit the operator's choice of disks or store, and *fenced*: written with the new
- * owner epoch, so that the old cluster can no longer change it. A *replaced* topic is later deleted
- * from the disks and recreated from the store. See rule B3 in docs/internals/CLUSTER-RESTORE.md.
+ * The store has a remote log of a tiered topic, a backup of a compacted one, and nothing of others.
+ * Each partition's manifest is compared with the leader's log, *amended* to fit the operator's
+ * choice of disks or store, and *fenced*: written with the new owner epoch, so that the old cluster
+ * can no longer change it. A *replaced* topic is later deleted from the disks and recreated from
+ * the store. See rule B3 in docs/internals/CLUSTER-RESTORE.md.
  */
 import { mapConcurrently, type Semaphore } from '@naru/async'
 import { min, ObjectStoreError } from '@naru/base'

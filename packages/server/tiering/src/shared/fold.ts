@@ -1,10 +1,9 @@
 /**
- * Moves records from shared objects into the segments of their partitions, which is a *fold*.
+ * Folds the records of shared objects into the segments of their partitions.
  *
- * A shared object has a *run* of new batches for each of many partitions (shared-uploads.ts). A
- * leader normally uploads those records again from its own log. A fold needs only the store, and so
- * works for an offline partition and in a restore. It copies the runs that continue a partition's
- * *manifest*, the list of its segments, and reports the others as a *remainder*.
+ * A leader normally uploads these records again from its own log. A fold needs only the store, and
+ * so works for an offline partition and in a restore. It copies the runs that continue a
+ * partition's manifest, and reports the others as a remainder.
  */
 import { mapConcurrently } from '@naru/async'
 import { DecodeError, type ObjectStore } from '@naru/base'

@@ -1,10 +1,10 @@
 /**
  * Decides when one leader's new records are uploaded, and in which form.
  *
- * Records are *due* within the topic's upload interval. A small amount goes as a *run* into the
+ * Records are *due* within the topic's upload interval. A small amount goes as a run into the
  * broker's next shared object (shared-uploads.ts). The partition gets a segment of its own, which
- * its *manifest* lists, if the amount is large, and at the end of each *period* of many intervals.
- * The leader asks once in each *round* of its loop.
+ * its manifest lists, if the amount is large, and at the end of each *period* of many intervals.
+ * The leader asks once in each round of its loop.
  */
 import { type Clock, max, min } from '@naru/base'
 import { bytesFrom } from '@naru/log'

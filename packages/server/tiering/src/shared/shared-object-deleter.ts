@@ -8,10 +8,7 @@ import { TaskStatus } from '../task-status.ts'
 import { foldSharedObjects } from './fold.ts'
 import { listSharedObjects } from './shared-objects.ts'
 
-/**
- * The pause after a failure. A pass reads the manifest of each partition that has runs. A
- * partition's *manifest* is the object that lists its data in the object store.
- */
+/** The pause after a failure. A pass reads the manifest of each partition that has runs. */
 const tasksPerRetry = 10
 
 /**

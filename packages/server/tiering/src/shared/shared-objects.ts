@@ -1,8 +1,6 @@
 /**
- * Reads the objects below `shared/`. Functions reject with ObjectStoreError and RemoteLogError. A
- * partition's *manifest* is the object that lists its data in the object store. A *stamp* is a
- * rising number that a broker records in the metadata before an upload
- * (docs/internals/CLUSTER-RESTORE.md). Rule S4 is in docs/internals/TIERED-STORAGE.md.
+ * Reads the objects below `shared/`. Functions reject with ObjectStoreError and RemoteLogError.
+ * Rule S4 is in docs/internals/TIERED-STORAGE.md.
  */
 import { copyBytes, DecodeError, type ObjectStore } from '@naru/base'
 import {

@@ -1,8 +1,7 @@
 /**
- * Includes the newest records, which are only in shared objects, in a cluster restore. fold.ts
- * explains *runs*, *folds* and *remainders*. If a shared object is lost, the later runs no longer
- * continue their manifest. A *bridge* lists the gap as a missing segment, so that they are kept. A
- * partition's *manifest* is the object that lists its data in the object store.
+ * Includes the newest records, which are only in shared objects, in a cluster restore. If a shared
+ * object is lost, the later runs no longer continue their manifest. A *bridge* lists the gap as a
+ * missing segment, so that they are kept.
  */
 import { mapConcurrently } from '@naru/async'
 import { wasEmpty } from '@naru/metadata'

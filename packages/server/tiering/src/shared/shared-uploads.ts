@@ -1,11 +1,11 @@
 /**
- * Uploads the newest records of many partitions as one *shared object*.
+ * Uploads the newest records of many partitions as one shared object.
  *
- * A segment and the write of its partition's *manifest* cost two requests, too much for every quiet
- * partition in every upload interval. A broker instead uploads one object with a *run* of batches
+ * A segment and the write of its partition's manifest cost two requests, too much for every quiet
+ * partition in every upload interval. A broker instead uploads one object with a run of batches
  * from each. Consumers never read it: it only keeps the records restorable until their leaders
- * upload them as segments, or a *fold* (fold.ts) does. marker.ts explains owner epochs, and
- * backup/stored-metadata.ts stamps. See "Shared objects" in docs/internals/TIERED-STORAGE.md.
+ * upload them as segments, or a fold (fold.ts) does. See "Shared objects" in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { sleep } from '@naru/base'
 import {

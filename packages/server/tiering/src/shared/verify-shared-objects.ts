@@ -16,10 +16,9 @@ import type { VerificationOptions } from '../status/verify-segment.ts'
 import { listSharedObjects, loadRuns, readIndex } from './shared-objects.ts'
 
 /**
- * Checks the shared objects, each of which has a *run* of batches for many partitions (see
- * shared-uploads.ts). Yields the corrupt ones, and the partitions whose runs have a gap, which
- * reveals a lost object. The loss of a broker's newest object leaves no gap, so only that broker
- * notices it. Rejects with ObjectStoreError.
+ * Checks the shared objects (see shared-uploads.ts). Yields the corrupt ones, and the partitions
+ * whose runs have a gap, which reveals a lost object. The loss of a broker's newest object leaves
+ * no gap, so only that broker notices it. Rejects with ObjectStoreError.
  */
 export async function* verifySharedObjects(
   store: ObjectStore,

@@ -1,7 +1,7 @@
 /**
  * Finds the offsets of a partition that can no longer be read from the object store, for a repair
- * or a restore. Each *chunk* of a segment has its own checksum, so a corrupt segment may have lost
- * only a part. Never writes or deletes. partition-objects.ts explains manifests, pages and extents.
+ * or a restore. Each chunk of a segment has its own checksum, so a corrupt segment may have lost
+ * only a part. Never writes or deletes.
  */
 import { mapConcurrently } from '@naru/async'
 import { max, min } from '@naru/base'

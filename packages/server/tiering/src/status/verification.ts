@@ -1,8 +1,7 @@
 /**
- * Checks one partition's objects in the store against the *manifest* that lists them, for `naru
- * storage verify`. The leader keeps merging and deleting segments meanwhile, so an unreadable
+ * Checks one partition's objects in the store against the manifest that lists them, for
+ * `naru storage verify`. The leader keeps merging and deleting segments meanwhile, so an unreadable
  * object is reported only if the latest manifest still lists it. Never writes or deletes.
- * partition-objects.ts explains pages and extents.
  */
 import { max } from '@naru/base'
 import {

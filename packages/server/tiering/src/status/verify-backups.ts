@@ -1,7 +1,4 @@
-/**
- * Checks the objects under `backups/` that a restore needs. Never writes or deletes. A partition's
- * *manifest* is the object that lists its data in the object store.
- */
+/** Checks the objects under `backups/` that a restore needs. Never writes or deletes. */
 import { ObjectStoreError } from '@naru/base'
 import { isRestoring } from '@naru/metadata'
 import { manifestName, parseObjectName } from '@naru/remote-log'

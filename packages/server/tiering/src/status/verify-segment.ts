@@ -1,7 +1,6 @@
 /**
- * Reads and checks a segment in the object store. It consists of *chunks* of batches, followed by
- * an index with the checksum of each. Its *extent* is its entry in the partition's list of
- * segments.
+ * Reads and checks a segment in the object store. It consists of chunks of batches, followed by an
+ * index with the checksum of each.
  */
 import {
   type Chunk,
