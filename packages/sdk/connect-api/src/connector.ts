@@ -39,8 +39,7 @@ export interface TaskContext<Keys> {
   resolvePath(path: string): Promise<string>
   /**
    * Shows the state of a table in the task's status and metrics, until the next call for that table
-   * or the end of the task. A table that waits or is set aside makes the connector unhealthy. A
-   * table is *set aside* when a problem stops its copying, while the other tables continue
+   * or the end of the task. A table that waits or is set aside makes the connector unhealthy
    * (docs/reference/connectors/table-states.md).
    * @param table The qualified name in the source database.
    * @param status Undefined if the table no longer concerns the task, as after it was dropped.

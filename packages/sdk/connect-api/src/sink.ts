@@ -1,9 +1,8 @@
 /**
  * The API of sink connectors. A simple sink needs only `start` and `put`.
  *
- * Several other members are for a sink that keeps a *copy* of a source database's tables. Such a
- * sink can *set aside* a table that fails while the others go on, and may need a *reload*, in which
- * the source sends all rows of that table again. See table-status.ts.
+ * Several other members are for a sink that keeps a copy of a source database's tables. Such a sink
+ * can set aside a table that fails, and may need a reload of it. See table-status.ts.
  */
 import type { TopicPartition } from '@naru/model'
 import type { ConfigKeys, ConfigOf } from './config.ts'

@@ -2,8 +2,7 @@
  * The API of source connectors. A simple source needs only `read`.
  *
  * Several other members are for a source that captures database tables, of which sinks keep copies.
- * Such a source can *set aside* a table that fails while the others go on, and *reload* a table by
- * sending all its rows again. table-status.ts explains a table's *version* and *baseline*.
+ * Such a source can set aside a table that fails, and reload it. See table-status.ts.
  */
 import type { ConfigKeys, ConfigOf } from './config.ts'
 import type { ConnectorBase, TaskContext } from './connector.ts'

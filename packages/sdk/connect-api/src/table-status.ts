@@ -1,11 +1,9 @@
 /**
- * The types with which connectors keep a *copy*: a table in a sink that stays equal to a table of a
- * source database (docs/internals/TABLE-STATES.md).
+ * The types with which connectors keep copies of a database's tables
+ * (docs/internals/TABLE-STATES.md).
  *
- * A problem in one table must not stop the others, so a task *sets that table aside* and goes on.
- * If the records in the topic cannot bring the copy up to date, the source *reloads* the table,
- * that is, sends all its rows again. A table's *version* rises with each change that concerns all
- * rows, such as a truncation, a reload or a new column.
+ * A problem in one table must not stop the others, so a task sets that table aside and goes on. If
+ * the records in the topic cannot bring the copy up to date, the source reloads the table.
  */
 import type { ConnectError } from './errors.ts'
 import type { SinkRecord } from './record.ts'

@@ -8,7 +8,7 @@ import { type SchemaIdHeader, schemaIdHeaderOf } from './schema-id-header.ts'
 import { subjectName } from './subject-name.ts'
 
 /**
- * Identifies a schema in the registry. An id is unique only within a *context*, a namespace of the
+ * Identifies a schema in the registry. An id is unique only within a context, a namespace of the
  * registry. `subject` selects the context, which by default is the client's own.
  */
 export type SchemaLocator =

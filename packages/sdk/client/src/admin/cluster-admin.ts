@@ -205,11 +205,10 @@ export class ClusterAdmin {
 
   /**
    * Takes the object store over, and fences its previous owner. Fills a new, empty cluster from it,
-   * or ends the hold of one that is behind it. Resolves when every partition has its records. After
-   * a failure, call it again to continue. Uses gRPC. Rejects with INVALID_REQUEST if the cluster
-   * needs no restore, or has conflicts with the store and `from` is not set. A restored cluster is
-   * *held*, and serves no records, until it has taken over its object store
-   * (docs/internals/CLUSTER-RESTORE.md).
+   * or lets one that is behind it serve records again (docs/internals/CLUSTER-RESTORE.md). Resolves
+   * when every partition has its records. After a failure, call it again to continue. Uses gRPC.
+   * Rejects with INVALID_REQUEST if the cluster needs no restore, or has conflicts with the store
+   * and `from` is not set.
    */
   async restore(options: RestoreOptions = {}): Promise<RestoreReport> {
     checkArguments('restore', arguments, { options: is.options })

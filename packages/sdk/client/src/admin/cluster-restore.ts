@@ -1,9 +1,8 @@
 /**
- * Restores a cluster from its object store, which has the segments of tiered topics (*remote logs*)
- * and *backups* of the metadata and of compacted topics. The cluster is either new and empty, or
- * *behind its store*: it has gone back in time, as when its disks are an older copy. The operator
- * must then choose between the disks and the store wherever they conflict. A partition's *manifest*
- * is the object that lists its data in the object store.
+ * Restores a cluster from its object store, which has the remote logs of tiered topics, and backups
+ * of the metadata and of compacted topics. The cluster is either new and empty, or *behind its
+ * store*: it has gone back in time, as when its disks are an older copy. The operator must then
+ * choose between the disks and the store wherever they conflict.
  */
 import type { RecordSource, RestoreReport as ReportMessage } from '@naru/proto/admin'
 import type { Cluster } from '../cluster.ts'

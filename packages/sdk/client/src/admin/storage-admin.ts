@@ -75,9 +75,8 @@ export interface StorageStatus {
 }
 
 /**
- * The objects of one remote log or backup, compared with its manifest. The backup of the metadata
- * has an empty topic, and partition -1. A partition's *manifest* is the object that lists its data
- * in the object store.
+ * The objects of one remote log or backup, compared with the manifest that lists them. The backup
+ * of the metadata has an empty topic, and partition -1.
  */
 export interface StorageVerification extends TopicPartition {
   /** The segments that have passed the checks, and the size of their batches. */

@@ -2,9 +2,9 @@
  * Fetches the partitions of an assignment into a buffer. Brokers and partitions progress
  * independently, so that one that is idle or failing does not block the others.
  *
- * A *cursor* is the position up to which a partition's records were delivered, and its `FetchState`
- * is ahead of that by the buffered records. A *channel* carries the requests to one broker, one at
- * a time. A partition is *saturated* while too many of its records wait for the application.
+ * A partition's `FetchState` is ahead of its cursor by the buffered records. A *channel* carries
+ * the requests to one broker, one at a time. A partition is *saturated* while too many of its
+ * records wait for the application.
  */
 
 import { backoffMs } from '@naru/base'

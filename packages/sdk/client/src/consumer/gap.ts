@@ -1,8 +1,7 @@
 /**
  * What a reader learns about records that it does not get (decision 0023).
  *
- * A *gap* is a place where the log no longer continues what the reader has read. Offsets that
- * compaction has removed, transaction markers and aborted records are not gaps.
+ * Offsets that compaction has removed, transaction markers and aborted records are not gaps.
  */
 import { kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'

@@ -1,7 +1,7 @@
 /**
  * Reads a topic on behalf of a remote client that has no consumer group. That client keeps its
- * position itself, as a *cursor*: a string with the offset of each partition (topic-cursor.ts),
- * with which it can resume at any broker.
+ * position itself, as a *topic cursor*: a string with the offset of each partition
+ * (topic-cursor.ts), with which it can resume at any broker.
  */
 import { sleep } from '@naru/base'
 import { kafkaErrors, validateTopicName } from '@naru/model'

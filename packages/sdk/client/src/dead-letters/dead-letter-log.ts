@@ -1,10 +1,10 @@
 /**
- * Reads a queue's dead-letter topic, and tracks which *letters* (failed jobs) have been *redriven*,
- * that is, sent to their original topic again.
+ * Reads a queue's dead-letter topic, and tracks which *letters* (failed jobs) have been redriven.
  *
  * That progress is in the compacted topic `TOPIC.redriven`, because committed group offsets could
- * expire before the letters. A *checkpoint* is the next offset to redrive in one partition. A
- * letter that is redriven on its own gets a *mark*, which is deleted when the checkpoint passes it.
+ * expire before the letters. The *checkpoint* of a partition is the next offset to redrive. A
+ * letter that is redriven on its own gets a *redrive mark*, which is deleted when the checkpoint
+ * passes it.
  */
 import type { StoredRecord } from '@naru/records'
 import { batchApi } from '../batch-api-key.ts'

@@ -1,7 +1,6 @@
 /**
  * Sends a queue's failed jobs from its dead-letter topic back to their source partitions. Each
- * transaction also stores the progress, so that no job is committed twice: a *checkpoint* covers
- * all letters before an offset, and a *mark* a single letter (dead-letter-log.ts).
+ * transaction also stores the progress (dead-letter-log.ts), so that no job is committed twice.
  */
 import { kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'

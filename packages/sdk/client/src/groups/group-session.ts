@@ -30,7 +30,7 @@ export interface Reservation {
 /**
  * One subscription of a group consumer, from joining the group to leaving it. It connects the
  * `member`, which runs the group protocol, the `reader`, which fetches records, and `owned`, which
- * tracks each *delivery* of records until it is processed, so that no commit passes it.
+ * tracks the deliveries, so that no commit passes one.
  */
 export class GroupSession<K, V> {
   readonly owned: OwnedPartitions

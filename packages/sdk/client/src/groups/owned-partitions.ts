@@ -1,11 +1,9 @@
 /**
  * Decides which offsets a group member may commit, and when it may give up a partition.
  *
- * A partition's *cursor* is the position of the next record to deliver. Records behind it that the
- * application has not finished are *deliveries*, and the committed offset must not pass the oldest
- * one. A *revocation* waits for the running deliveries, and then commits. A *loss* does neither,
- * because another member may already own the partition. The member is *stalled* if a delivery takes
- * longer than `max.poll.interval.ms`.
+ * The committed offset must not pass the oldest delivery. A *revocation* waits for the running
+ * deliveries, and then commits. A *loss* does neither, because another member may already own the
+ * partition. The member is *stalled* if a delivery takes longer than `max.poll.interval.ms`.
  */
 
 import { sleep } from '@naru/base'

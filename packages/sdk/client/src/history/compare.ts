@@ -1,10 +1,9 @@
 /**
  * Checks whether a service can continue in a partition after the cluster was restored.
  *
- * A *mark* says how far the service had read or written the partition, and each restore starts a
- * new *history* (history-guard.ts). The service would lose records if the restored log ends before
- * a mark, or lacks the commit of a marked write. It would repeat records if the *tail*, the
- * restored part beyond its marks, has writes of its own. A *marker* is Kafka's transaction marker.
+ * The service would lose records if the restored log ends before a mark, or lacks the commit of a
+ * marked write. It would repeat records if the *tail*, the restored part beyond its marks, has
+ * writes of its own.
  */
 import { assert, max } from '@naru/base'
 import { firstLeaderEpochOf, historyOf, kafkaErrors } from '@naru/model'

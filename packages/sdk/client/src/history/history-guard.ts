@@ -1,11 +1,9 @@
 /**
  * Stops a service, such as a connector, whose stored positions no longer fit a restored cluster.
  *
- * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery. Histories are numbered, and a partition's leader epoch shows which one it is in. A
- * restore can take each partition back to a different point, so a service's positions may be ahead
- * of its output, or behind it. To detect that, the service stores *marks* with its positions. A
- * mark says how far the service had read or written a partition, and in which history.
+ * Histories are numbered, and a partition's leader epoch shows which one it is in. A restore can
+ * take each partition back to a different point, so a service's positions may be ahead of its
+ * output, or behind it. To detect that, the service stores marks with its positions.
  *
  * Invariant: a service makes marks of a new history only after its earlier marks have been checked.
  * Only the marks of a partition's latest marked history need a check, and only if the partition has
@@ -101,7 +99,7 @@ export class HistoryGuard {
 
   /**
    * Returns a mark of the current history for each output partition. A partition without one gets a
-   * *baseline*, a mark at the present end of its log. Without a baseline, a restore could keep the
+   * baseline mark, at the present end of its log. Without a baseline, a restore could keep the
    * service's first write but lose its position, and the write would look like another producer's.
    */
   async renew(

@@ -1,8 +1,8 @@
 /**
- * A *mark* records how far a service, such as a connector, had read or written a partition. The
- * service stores its marks with its positions. A restore of the cluster takes every partition back
- * independently, and starts a new *history*, in which offsets are reused. Comparing the marks with
- * the logs then shows whether continuing would lose or repeat records (history-guard.ts).
+ * The marks that a service, such as a connector, stores with its positions. A restore of the
+ * cluster takes every partition back independently, and starts a new history, in which offsets are
+ * reused. Comparing the marks with the logs then shows whether continuing would lose or repeat
+ * records (history-guard.ts).
  */
 import type { TopicPartition } from '../partition-views.ts'
 

@@ -2,7 +2,7 @@
  * Writes a producer's batches, and retries them without creating duplicates.
  *
  * When a response is lost, the producer cannot know whether the broker has stored the batch. Each
- * batch therefore carries a producer id and a *sequence*, which counts the records that this id has
+ * batch therefore carries a producer id and a sequence, which counts the records that this id has
  * written to the partition. A broker acknowledges a repeated batch without storing it again. That
  * makes a retry safe, but it would silently drop other records that reused the sequence. A batch
  * consists of *sends*, each with the records of one call by the application.

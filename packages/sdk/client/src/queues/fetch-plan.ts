@@ -1,7 +1,7 @@
 /**
- * Divides a share consumer's *credit*, the number of records that its caller can still take, among
- * its brokers. A fetch locks the records that it returns and cannot be canceled, so it ties up its
- * credit until it ends. Acknowledgements for the same broker also queue behind it.
+ * Divides a share consumer's credit among its brokers. A fetch locks the records that it returns
+ * and cannot be canceled, so it ties up its credit until it ends. Acknowledgements for the same
+ * broker also queue behind it.
  *
  * Naru's brokers report when they have records, so credit goes only there, in fetches that never
  * wait. Apache Kafka reveals records only by delivering them, so its brokers are polled in turn.

@@ -1,8 +1,8 @@
 /**
- * Configures a share group before a worker joins it. A *queue* is a share group with defaults that
- * suit jobs, such as starting at the first record and having a dead-letter topic. Naru's brokers
- * apply those themselves. With Apache Kafka, the client sets the ones that the cluster supports,
- * and reports the features that are missing.
+ * Configures a share group before a worker joins it. A queue has defaults that suit jobs, such as
+ * starting at the first record and having a dead-letter topic. Naru's brokers apply those
+ * themselves. With Apache Kafka, the client sets the ones that the cluster supports, and reports
+ * the features that are missing.
  */
 import {
   configSources,

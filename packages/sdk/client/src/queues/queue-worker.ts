@@ -4,10 +4,9 @@
  * A broker *locks* each record that it delivers, so that no other worker gets it. The worker then
  * *accepts* the record, *rejects* it for good, or *releases* it for another attempt. A worker that
  * fetched more than it can run would keep jobs from idle workers. It therefore gives its consumer
- * one *credit*, the permission to fetch one record, for each free handler. If jobs are quick, it
- * also prefetches a few records to hide the latency of a fetch. A record that it cannot start soon
- * is *given back*: released without counting as an attempt. Apache Kafka cannot do that, so the
- * worker does not prefetch there.
+ * one credit for each free handler. If jobs are quick, it also prefetches a few records to hide the
+ * latency of a fetch. A record that it cannot start soon is *given back*: released without counting
+ * as an attempt. Apache Kafka cannot do that, so the worker does not prefetch there.
  *
  * Invariant: a record that is due waits only while all handlers are busy. A shutdown that has
  * waited for the running handlers therefore leaves no such record behind.

@@ -1,11 +1,11 @@
 /**
  * A member of a share group (KIP-932), in which several consumers take records from one partition.
  *
- * A fetch *acquires* the records that it returns: the broker locks them for this member until they
+ * A fetch acquires the records that it returns: the broker locks them for this member until they
  * are acknowledged, or the lock expires. The consumer must therefore fetch only what its caller can
- * handle, and keep renewing the locks. The caller grants *credit*, one for each record that it
- * wants, and the consumer divides the credit among its *sessions*, one for each broker. Most events
- * only change state and schedule `#dispatch`, which decides what to send.
+ * handle, and keep renewing the locks. The caller grants credit, one for each record that it wants,
+ * and the consumer divides the credit among its *sessions*, one for each broker. Most events only
+ * change state and schedule `#dispatch`, which decides what to send.
  *
  * Invariant: a fetch never asks for more records than there is credit. The credit is deducted when
  * the fetch is sent, so concurrent fetches from several brokers cannot spend it twice.

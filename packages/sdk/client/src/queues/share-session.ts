@@ -2,9 +2,9 @@
  * A member's share session (KIP-932) with one broker. It sends fetches and acknowledgements, to
  * which the broker responds in order, and passes the results to the member's locks.
  *
- * *Credit* is the number of records that the consumer may still fetch (fetch-plan.ts). A *wait* is
- * a long poll for zero records, to which a Naru broker responds once it has some, so that an idle
- * broker ties up no credit. Apache Kafka has no such request, and is *polled* with real fetches.
+ * A *wait* is a long poll for zero records, to which a Naru broker responds once it has some, so
+ * that an idle broker ties up no credit. Apache Kafka has no such request, and is *polled* with
+ * real fetches.
  */
 import { backoffMs } from '@naru/base'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'

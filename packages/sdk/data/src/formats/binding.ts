@@ -1,7 +1,6 @@
 /**
  * Avro, Protobuf and JSON Schema each have types that Kafka Connect's data model lacks, such as
- * unions and enums. A *binding* maps one type of such a format to a Connect schema (`DataSchema`),
- * with the functions that convert its values in both directions. The functions here build the
+ * unions and enums. A binding bridges the difference for one type. The functions here build the
  * bindings of arrays, maps, structs and unions from those of their parts.
  */
 import { parseJson, stringifyJson, type Value } from '@naru/serdes'

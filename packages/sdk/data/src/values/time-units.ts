@@ -1,7 +1,7 @@
 /**
  * Dates and times are often stored as an integer *count*, of days or of a fraction of a second.
- * Only the schema tells the unit: by a type of Kafka Connect, an Avro logical type, or a Debezium
- * name (a *semantic type*). Code that interprets a count must look its unit up here.
+ * Only the schema tells the unit: by a type of Kafka Connect, an Avro logical type, or a semantic
+ * type. Code that interprets a count must look its unit up here.
  */
 import { Temporal, type Value } from '@naru/serdes'
 import { losslessNames } from '../formats/names.ts'

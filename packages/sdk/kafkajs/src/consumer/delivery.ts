@@ -36,9 +36,8 @@ export interface DeliveryContext {
 const maxTurnMs = 100
 
 /**
- * Passes one batch to the application's `eachMessage` or `eachBatch` handler. As in kafkajs, a
- * message is *resolved* once it counts as processed, so that its offset may be committed. The batch
- * becomes *stale* after a seek or the loss of its partition, and then resolves nothing more.
+ * Passes one batch to the application's `eachMessage` or `eachBatch` handler. The batch becomes
+ * *stale* after a seek or the loss of its partition, and then resolves no more messages.
  */
 export class Delivery {
   readonly #context: DeliveryContext

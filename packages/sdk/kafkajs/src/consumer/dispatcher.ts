@@ -1,8 +1,8 @@
 /**
- * Runs the application's handlers for one *generation* of the group, from an assignment to the next
- * rebalance. The *reader* fetches ahead of the handlers, so it must be *rewound* if a handler
- * leaves messages unprocessed. A single loop both polls and moves the reader, so a batch that was
- * fetched before a seek or rewind is never queued after it.
+ * Runs the application's handlers for one generation of the group. The *reader* fetches ahead of
+ * the handlers, so it must be *rewound* if a handler leaves messages unprocessed. A single loop
+ * both polls and moves the reader, so a batch that was fetched before a seek or rewind is never
+ * queued after it.
  */
 import { unlessAborted } from '@naru/async'
 import { sleep } from '@naru/base'

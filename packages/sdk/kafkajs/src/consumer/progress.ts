@@ -1,7 +1,4 @@
-/**
- * Tracks how far each assigned partition is processed, and commits those offsets. As in kafkajs, a
- * message is *resolved* once it counts as processed.
- */
+/** Tracks how far each assigned partition is processed, and commits those offsets. */
 import { SerialQueue } from '@naru/async'
 import {
   type ConsumedBatch,

@@ -31,8 +31,8 @@ const fieldsOf = memoize(
 )
 
 /**
- * Converts a *datum*, the raw form in which wire.ts decodes Avro, to an application's value or to
- * Avro JSON. Applies Avro's schema resolution if the reader's schema differs from the writer's.
+ * Converts a datum to an application's value or to Avro JSON. Applies Avro's schema resolution if
+ * the reader's schema differs from the writer's.
  */
 export class DatumReader {
   readonly #isJson: boolean

@@ -1,7 +1,7 @@
 /**
- * Validates input against an Avro schema, and converts it to a *datum*, the raw form that wire.ts
- * encodes. The *dialect* says what the input is: an application's value, parsed Avro JSON, or a
- * field's default. They differ in how they represent unions, bytes and logical types.
+ * Validates input against an Avro schema, and converts it to a datum. The *dialect* says what the
+ * input is: an application's value, parsed Avro JSON, or a field's default. They differ in how they
+ * represent unions, bytes and logical types.
  */
 import {
   type AvroField,

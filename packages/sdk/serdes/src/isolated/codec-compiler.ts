@@ -2,7 +2,7 @@
  * Converts between JSON and the wire format with schemas that cannot be trusted. A hostile schema
  * or record could block the event loop, but isolating every conversion would be slow. Work is
  * therefore first tried *inline*, on the event loop within tight limits. If it exceeds one, it is
- * repeated in the *sandbox*, a separate process that runs codec-tasks.ts.
+ * repeated in the sandbox, which runs codec-tasks.ts.
  */
 import { type Clock, TimeSlicer } from '@naru/base'
 import { NaruError } from '@naru/client'

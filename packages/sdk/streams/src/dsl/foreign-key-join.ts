@@ -1,10 +1,10 @@
 /**
  * The join of two tables by a foreign key (KIP-213), whose rows are in different tasks.
  *
- * A left row *subscribes* to its foreign key, through a repartition topic. The task of the right
- * row *registers* the subscription and responds, and *publishes* each later change of its row. The
- * left task *resolves* the responses into results. Responses from different partitions can overtake
- * each other, so each carries a hash of the left row and is ignored if that row has changed since.
+ * A left row subscribes to its foreign key, through a repartition topic. The task of the right row
+ * *registers* the subscription and responds, and *publishes* each later change of its row. The left
+ * task *resolves* the responses into results. Responses from different partitions can overtake each
+ * other, so each carries a hash of the left row and is ignored if that row has changed since.
  * `emitsVersions` is set if another join looks up the result by event time (version-order.ts).
  */
 import { hash } from 'node:crypto'

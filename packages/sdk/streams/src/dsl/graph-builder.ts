@@ -2,7 +2,6 @@
  * What the DSL's operators share while they build a topology. A *flow* is the internal form of a
  * `KStream` or `KTable`: the node that emits its records, and what is known about them. A table
  * flow emits `Change` records, and also offers a *view*, through which a join looks up rows by key.
- * *Versions* are the earlier rows that a join by event time needs (version-store.ts).
  */
 import { type Serde, serdes } from '@naru/client'
 import type { NodeContext } from '../processor/node-context.ts'

@@ -1,11 +1,11 @@
 /**
  * The windowed join of two streams. Each side stores its records, and scans the other side's store
  * for the same key within the window. An *outer* side also keeps its records that have no match
- * yet, and *releases* them, joined with null, when their window closes.
+ * yet, and releases them, joined with null, when their window closes.
  *
- * A record can have any number of matches, so large work runs as a *job*, which a commit can
- * interrupt (processor/pending-work.ts). Records that arrive meanwhile become jobs too. If they
- * were stored at once, the suspended job would match them a second time.
+ * A record can have any number of matches, so large work runs as a job (processor/pending-work.ts).
+ * Records that arrive meanwhile become jobs too. If they were stored at once, the suspended job
+ * would match them a second time.
  */
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'

@@ -1,6 +1,6 @@
 /**
  * The joins of a stream with a table or a global table. Each stream record looks up one row, and
- * the option `asOf` decides which (see `TableJoined`). With `eventTime`, it is the *version* of the
+ * the option `asOf` decides which (see `TableJoined`). With `eventTime`, it is the version of the
  * row that was valid at the record's timestamp, which version-store.ts keeps.
  */
 import { checkInteger, TopologyError } from '../errors.ts'

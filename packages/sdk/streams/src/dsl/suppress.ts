@@ -1,7 +1,7 @@
 /**
- * `KTable.suppress`: buffers the latest change of each key, and *releases* (emits) it when its
- * window closes or its time limit has passed. Any number of keys can be due at once, so a release
- * runs as a job that a commit can interrupt (processor/pending-work.ts).
+ * `KTable.suppress`: buffers the latest change of each key, and releases it when its window closes
+ * or its time limit has passed. Any number of keys can be due at once, so a release runs as a job
+ * (processor/pending-work.ts).
  */
 import { checkInteger, TopologyError } from '../errors.ts'
 import type { NodeContext } from '../processor/node-context.ts'

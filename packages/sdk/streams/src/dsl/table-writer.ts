@@ -4,7 +4,7 @@
  * oldest cached update, so that this update cannot become late.
  *
  * A downstream operator *retracts* if it undoes the old value of each change, as the aggregate of a
- * table does by subtracting it. version-order.ts explains *versions*.
+ * table does by subtracting it.
  */
 import type { NodeContext } from '../processor/node-context.ts'
 import { checkSynchronous, type Step } from '../processor/step-runner.ts'

@@ -1,11 +1,10 @@
 /**
  * Runs processors that act when event time passes a deadline, for the operators of SQL.
  *
- * The *watermark* is the event time that the input has reached. A timer is due once the watermark,
- * less a grace period, has passed its time. Timers are kept in a state store, so they survive a
- * restart. One timer can cause more work than fits in a transaction, such as emitting a window with
- * a million keys. The processor then returns a *cursor*, which says how far that work has come. The
- * task runs the work in small steps, and saves the cursor with each commit.
+ * A timer is due once the watermark, less a grace period, has passed its time. Timers are kept in a
+ * state store, so they survive a restart. One timer can cause more work than fits in a transaction,
+ * such as emitting a window with a million keys. The processor then returns a cursor. The task runs
+ * the work in small steps, and saves the cursor with each commit.
  *
  * Invariant: a processor's unfinished work ends before its next timer or record begins, so it never
  * has two cursors, and nothing changes the state that a cursor points into.

@@ -1,11 +1,11 @@
 /**
  * Reports the updates that make the past of a computed table wrong (docs/internals/WATERMARKS.md).
  *
- * A join by event time looks up the *version* of a row that was valid at a given timestamp. The
- * nodes that compute such a table *emit versions*: every update, dated at the record that caused
- * it. Some cannot do that for input that is out of order. If a user moves from city A to B at time
- * 20, and a move to C at time 10 arrives afterward, the counts per city between 10 and 20 have
- * already been emitted. Such a record is processed, but reported as late with `versionSkipped`.
+ * A join by event time looks up the version of a row that was valid at a given timestamp. The nodes
+ * that compute such a table *emit versions*: every update, dated at the record that caused it. Some
+ * cannot do that for input that is out of order. If a user moves from city A to B at time 20, and a
+ * move to C at time 10 arrives afterward, the counts per city between 10 and 20 have already been
+ * emitted. Such a record is processed, but reported as late with `versionSkipped`.
  */
 import type { Serde } from '@naru/client'
 import type { NodeContext } from '../processor/node-context.ts'

@@ -1,7 +1,7 @@
 /**
  * Lets a join look up a table as it was at the timestamp of each stream record.
  *
- * The table may have been read far ahead of the stream, so the join keeps the earlier *versions* of
+ * The table may have been read far ahead of the stream, so the join keeps the earlier versions of
  * its rows in a `VersionedStore`, for a retention period. This file decides when versions expire,
  * and detects the cases in which the join cannot be right. Each is reported as a late record:
  *

@@ -1,9 +1,8 @@
 /**
- * A *channel* is the sequence of records that one upstream task writes to one partition of a
- * repartition topic. Each record is *stamped* with that task's event time and with a *merge time*,
- * by which the reading task interleaves its channels. A *progress record* has a stamp but no data,
- * and also tells how much input the upstream task has processed (its *position*). progress.ts
- * defines the stamp, and repartition-input.ts merges the channels.
+ * The state of one channel, in the task that reads it. Its records are stamped with the upstream
+ * task's event time and merge time. A progress record also tells how much input the upstream task
+ * has processed (its position). progress.ts defines the stamp, and repartition-input.ts merges the
+ * channels.
  */
 import { IdleDetector, type Idleness } from './idleness.ts'
 import type { Head, InputState } from './input.ts'

@@ -1,11 +1,11 @@
 /**
- * Decides whether an empty input of a task is *idle*, so that the task may go on with its other
- * inputs, or has a *backlog* that the task must wait for. An empty buffer does not show which: the
+ * Decides whether an empty input of a task is idle, so that the task may go on with its other
+ * inputs, or has a backlog that the task must wait for. An empty buffer does not show which: the
  * records may be in the log, in an open transaction, or in an upstream task that has crashed.
  *
- * The task therefore asks its caller for a *lookup* of the end offsets, and compares them with the
- * input's *position*. For a partition, that is its next offset. For a channel (progress.ts), it is
- * the sum of the offsets processed upstream. The *head* is the record that waits for the decision.
+ * The task therefore asks its caller for a lookup of the end offsets, and compares them with the
+ * input's position. For a partition, that is its next offset. For a channel (progress.ts), it is
+ * the sum of the offsets processed upstream.
  */
 import type { Clock } from '@naru/base'
 import type { Head, InputState } from './input.ts'

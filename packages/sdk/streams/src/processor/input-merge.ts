@@ -3,14 +3,13 @@
  *
  * Partitions are fetched independently, so one input can be hours ahead of another. If the task
  * took records as they arrived, a join would have to store those hours, and its results would
- * depend on the speed of the network. The task therefore compares the *head* of each input, which
- * is its first buffered record, and takes the earliest. The difficulty is an input with an empty
- * buffer, whose next record may be earlier still. The merge waits for such an input until it is
- * *idle*: it has no unread records, and has received none for a timeout (see `InputState`).
+ * depend on the speed of the network. The task therefore compares the heads of its inputs, and
+ * takes the earliest. The difficulty is an input with an empty buffer, whose next record may be
+ * earlier still. The merge waits for such an input until it is idle (see `InputState`).
  *
  * Invariant: a record is never taken while an input that it waits for has an earlier head. The only
  * exception is a record without a valid timestamp, which is taken at once so that it can fail.
- * While the application *drains*, its stopped inputs have no head, and no stream is waited for.
+ * While the application drains, its stopped inputs have no head, and no stream is waited for.
  *
  * For example, `orders` has buffered the times 10 and 30, and `payments` the time 20. The task
  * takes 10 and 20. The order at 30 then waits, because a payment at 25 may be on its way. If no
@@ -35,7 +34,7 @@ import type { TaskScope } from './task-scope.ts'
 
 /**
  * How much of a repartition topic's partition may be buffered. The bytes are divided among its
- * *channels*, one for each upstream task that writes to it. A channel gets at least a sixteenth.
+ * channels. A channel gets at least a sixteenth.
  */
 const defaultReadAheadBytes = 16 << 20
 

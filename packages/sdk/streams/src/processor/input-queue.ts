@@ -1,6 +1,5 @@
 /**
- * Buffers the fetched records of one input of a task, and turns each into a *step*, the atomic unit
- * of work of step-runner.ts.
+ * Buffers the fetched records of one input of a task, and turns each into a step (step-runner.ts).
  *
  * This is also where a record gets its two times. Its `timestamp` is what operators see, and may
  * come from the application's timestamp extractor. Its `time` is how far it advances event time.

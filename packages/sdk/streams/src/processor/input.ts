@@ -1,8 +1,7 @@
 /**
  * The contract between the input partitions of a task and the *merge* (input-merge.ts), which
  * always takes the earliest of their next records. `SourceInput` implements it for the
- * application's input topics, and `RepartitionInput` for repartition topics. progress.ts explains
- * merge times, positions and progress records.
+ * application's input topics, and `RepartitionInput` for repartition topics.
  */
 import type { InputQueue } from './input-queue.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'

@@ -3,9 +3,9 @@
  *
  * A node has the time of its slowest input partition. But an operator before it, such as a cache,
  * may still have older records to pass on, and these must not find their windows closed. Such an
- * operator sets a *bound*, which the time of later nodes cannot pass. So does an unfinished *job*
+ * operator sets a *bound*, which the time of later nodes cannot pass. So does an unfinished job
  * (pending-work.ts). Other operators *delay* records by design, as an outer join does until its
- * window closes. The *watermark* of a node is its time minus the sum of those delays.
+ * window closes. The watermark of a node is its time minus the sum of those delays.
  */
 import type { RecordPosition } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'

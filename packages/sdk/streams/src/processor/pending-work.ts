@@ -2,10 +2,9 @@
  * Spreads large work over several commits (docs/internals/SLICES.md).
  *
  * One record can close a window of a million keys. In a single transaction, that would time out and
- * be repeated forever. An operator therefore runs such work as a *job*: a sequence of atomic steps
- * with a *cursor* that says how far it has come. A commit can suspend the job and save the cursor
- * in the operator's store. The part of a job between two commits is a *slice*. The task takes no
- * new input until all jobs have finished.
+ * be repeated forever. An operator therefore runs such work as a job. A commit can suspend the job
+ * and save its cursor in the operator's store. The part of a job between two commits is a *slice*.
+ * The task takes no new input until all jobs have finished.
  */
 import { type RecordPosition, TopologyError } from '../errors.ts'
 import type { StateStore } from '../state/state-store.ts'

@@ -2,11 +2,11 @@
  * Carries event time through a repartition topic. The topic interleaves tasks of different speeds,
  * so if its reader went by timestamps alone, the fastest task would make the others' records late.
  *
- * The output of one sink of one task is a *channel*. Each record has a header, its *stamp*, with
- * the channel and two times. The *time* is that of the writer's slowest input, and closes windows.
- * The *merge time* is that of its fastest input, and orders the record among other channels. At a
- * commit, the writer also sends a *progress record*, which has only the header, to every partition.
- * A reader that gets no data from this channel can thus still advance.
+ * Each sink of each task therefore writes a channel of its own, whose stamps have two times. The
+ * *time* is that of the writer's slowest input, and closes windows. The merge time is that of its
+ * fastest input, and orders the record among other channels. At a commit, the writer also sends a
+ * progress record to every partition. A reader that gets no data from this channel can thus still
+ * advance.
  */
 import type { RecordHeader } from '@naru/records'
 import { closure } from '../topology/graph.ts'

@@ -1,11 +1,11 @@
 /**
  * Reads one partition of a repartition topic in the order of event time.
  *
- * The partition interleaves one *channel* for each upstream task, which a header, the *stamp*,
- * identifies (progress.ts). Records are sorted into a buffer per channel, and the earliest goes
- * first. A channel that is far ahead stops buffering, and the consumer later seeks back for it.
- * Records are thus taken out of offset order. The task commits the lowest offset of any channel,
- * and stores in the metadata each channel's *lead*: how far it is beyond that offset.
+ * The partition interleaves one channel for each upstream task (progress.ts). Records are sorted
+ * into a buffer per channel, and the earliest goes first. A channel that is far ahead stops
+ * buffering, and the consumer later seeks back for it. Records are thus taken out of offset order.
+ * The task commits the lowest offset of any channel, and stores each channel's lead in the
+ * metadata.
  */
 import { max, min } from '@naru/base'
 import { Channel, type ChannelRecord } from './channel.ts'

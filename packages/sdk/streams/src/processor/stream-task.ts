@@ -1,7 +1,6 @@
 /**
- * The processing loop of one task. All work runs in *steps*, each of which takes effect entirely or
- * not at all (step-runner.ts). A step handles an input record, a punctuation, a part of a *job*,
- * which is work too large for one commit (pending-work.ts), or a *tick*, which lets an operator
+ * The processing loop of one task. All work runs in steps (step-runner.ts). A step handles an input
+ * record, a punctuation, a part of a job (pending-work.ts), or a *tick*, which lets an operator
  * close windows when event time has advanced without a record for it (node-time.ts).
  */
 

@@ -2,10 +2,10 @@
  * Holds back the records of a stream until a table has the row versions that they should join.
  *
  * A join by event time gives each stream record the row that was valid at the record's timestamp.
- * That row may not have been read yet, for two reasons. It may be in the table's *backlog*, the
- * records that are written but unread. Or its producer may still be sending it, which is allowed to
- * take as long as the table's *lag* (`graceMs`). Most tables rarely change, so the gate cannot rely
- * on a later row to show that the lag is over. For a silent table, it uses the wall clock.
+ * That row may not have been read yet, for two reasons. It may be in the table's backlog. Or its
+ * producer may still be sending it, which is allowed to take as long as the table's *lag*
+ * (`graceMs`). Most tables rarely change, so the gate cannot rely on a later row to show that the
+ * lag is over. For a silent table, it uses the wall clock.
  *
  * Invariant: a record waits for the wall clock no longer than the lag after it was fetched, rounded
  * up to `dueStepMs`, unless a broker has failed. A future timestamp does not prolong that wait.

@@ -25,8 +25,8 @@ export class TaskGraph {
   readonly progressWriters: ProgressWriter[] = []
   readonly outputs: readonly OutputProgress[]
   /**
-   * Whether a table that is loaded ahead of the streams (a *detached* one) is computed by an
-   * operator that depends on event time, such as a window.
+   * Whether a detached table is computed by an operator that depends on event time, such as a
+   * window.
    */
   readonly hasTimedTable: boolean
   readonly #scope: TaskScope

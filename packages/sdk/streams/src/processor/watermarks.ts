@@ -1,10 +1,10 @@
 /**
  * Keeps the event time of a task's operators across restarts.
  *
- * An operator's *watermark* is the event time that it has reached, and by which it closes windows.
- * If a restarted task began at time zero, it would accept a late record for a window whose final
- * result it had already emitted. The task therefore commits its watermarks in the metadata string
- * of each input offset, which makes them atomic with its position.
+ * An operator closes windows by its watermark. If a restarted task began at time zero, it would
+ * accept a late record for a window whose final result it had already emitted. The task therefore
+ * commits its watermarks in the metadata string of each input offset, which makes them atomic with
+ * its position.
  *
  * Invariant: a task resumes with the watermarks of its last commit. Every operator must therefore
  * register its watermark before `restore`, which ignores the stored fields that it does not know.
@@ -51,8 +51,8 @@ const availableBytes = 4000
 /** A space, an id of 8 characters, `=`, and up to 16 digits. */
 const watermarkBytes = 26
 /**
- * The room for the offset of one *channel*, which is the records of one upstream task in a
- * repartition topic. A comma and 7 digits in base 36 allow for a lead of 78 billion records.
+ * The room for the offset of one channel. A comma and 7 digits in base 36 allow for a lead of 78
+ * billion records.
  */
 const channelBytes = 8
 const maxWatermarks = 150

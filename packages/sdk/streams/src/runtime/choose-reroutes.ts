@@ -1,8 +1,8 @@
 /**
- * Decides which *reroutes* an application needs: repartition topics that it adds to its declared
- * topology. It *gathers* the output of an ordered sink whose records have *scattered* to the
- * partitions of other tasks. The existence of the topic is the only record of that decision. See
- * topology/reroutes.ts and docs/internals/PARTITION-GROWTH.md.
+ * Decides which reroutes an application needs. The application gathers the output of an ordered
+ * sink whose records have *scattered* to the partitions of other tasks. The existence of a
+ * reroute's topic is the only record of that decision. See topology/reroutes.ts and
+ * docs/internals/PARTITION-GROWTH.md.
  */
 import type { TopologyPlan } from '../topology/plan.ts'
 import { gatheredTopicOf, isOrderedInPlace } from '../topology/reroutes.ts'

@@ -71,9 +71,9 @@ export interface StreamsOptions extends ProcessingOptions, IdleOptions, Partial<
   /**
    * Returns the applications that write a topic. It is called for the input topics, for those of
    * the applications that it returns, and so on. This application adopts their watermarks, and a
-   * topic is not idle while one of them has a backlog, so none may depend on this one.
-   * The client must be able to describe their groups and topics, and to read their manifests.
-   * manifest.ts explains an application's *manifest*.
+   * topic is not idle while one of them has a backlog, so none may depend on this one. The client
+   * must be able to describe their groups and topics, and to read the manifest topics that list
+   * their internal topics.
    */
   readonly upstream?: ((topic: string) => readonly UpstreamApplication[]) | undefined
   /** Lets other instances query the stores of this one. */

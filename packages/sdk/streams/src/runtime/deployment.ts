@@ -1,8 +1,7 @@
 /**
  * Validates a topology against the cluster, creates its internal topics, and lists its tasks. The
  * result, a *deployment*, is valid only while the topics stay as they were. Its plan may have
- * *reroutes*: repartition topics that were added because a partitioning has changed
- * (topology/reroutes.ts).
+ * reroutes (topology/reroutes.ts).
  */
 import type { Client, TopicPartition, TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'

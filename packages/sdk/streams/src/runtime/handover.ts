@@ -67,7 +67,7 @@ export async function findUndrained(
 /**
  * Reads the partition from the committed offset on. A positive lag proves nothing, because paused
  * tasks still write transaction markers and progress records, and because records beyond the offset
- * may have been processed already (see the *leads* in processor/repartition-input.ts).
+ * may have been processed already (see the leads in processor/repartition-input.ts).
  */
 async function hasUnprocessed(
   client: Client,

@@ -1,7 +1,6 @@
 /**
  * Creates an application's changelog and repartition topics, and checks that the existing ones
- * still fit its topology. The *manifest* is a topic that records which internal topics the
- * application has, and what each contains (manifest.ts). State is *orphaned* if the topology no
+ * still fit its topology, by its manifest (manifest.ts). State is *orphaned* if the topology no
  * longer uses its topic, as after a store was renamed.
  */
 import { type Client, NaruError, type TopicView } from '@naru/client'

@@ -229,8 +229,8 @@ export class LocalState {
   }
 
   /**
-   * Identifies what local data was built from. Data of another origin is discarded. The *history*
-   * rises with each restore of the cluster, after which the same offsets can hold other records.
+   * Identifies what local data was built from. Data of another origin is discarded. The history is
+   * part of it, because the same offsets can hold other records after a restore.
    */
   #originOf(definition: PlannedStore): string {
     const { topics, incarnation } = this.#options.deployment

@@ -2,10 +2,10 @@
  * Stops an application whose committed offsets no longer fit its topics after a cluster restore,
  * which would otherwise lose or repeat results (docs/internals/RESTORED-POSITIONS.md).
  *
- * A restore starts a new *history*, and can take each partition back to a different point. Each
- * task therefore stores *marks* in the metadata of its offsets: how far it had read or written a
- * partition, and in which history. A *baseline* marks the end of an output that it has not written
- * yet. A task whose marks do not fit in the metadata is *unmarked*, and stops after any restore.
+ * A restore starts a new history, and can take each partition back to a different point. Each task
+ * therefore stores marks in the metadata of its offsets. An output that it has not written yet gets
+ * a baseline mark. A task whose marks do not fit in the metadata is *unmarked*, and stops after any
+ * restore.
  */
 import {
   type CommittedOffset,

@@ -1,8 +1,8 @@
 /**
  * Takes the tasks of one application instance through their phases, and commits their work.
  *
- * A *task* processes one partition of each of its input topics. It keeps state in local stores, and
- * logs every change to a *changelog* topic, from which another instance can rebuild the stores. As
+ * A task processes one partition of each of its input topics. It keeps state in local stores, and
+ * logs every change to a changelog topic, from which another instance can rebuild the stores. As
  * instances come and go, a task is in one of three phases here:
  *
  * - `standby`: the stores follow the changelogs, so that this instance can take over quickly.
@@ -47,8 +47,8 @@ import { type TaskConsumer, withLeaderEpochs } from './task-consumer.ts'
 const timeSliceMs = 10
 const stepsPerCheck = 64
 /**
- * The share of the transaction timeout that a commit spends on *jobs*, which are long pieces of
- * work such as closing a large window. The commit saves the position of any unfinished job.
+ * The share of the transaction timeout that a commit spends on jobs. The commit saves the position
+ * of any unfinished job.
  */
 const jobShare = 0.1
 

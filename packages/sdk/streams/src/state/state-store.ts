@@ -98,8 +98,7 @@ interface Segment {
  * or global store. The disk changes only in `checkpoint`, and so never holds uncommitted state.
  *
  * An entry's *ID* is its key on disk (key-layout.ts). Besides entries, the store keeps
- * `pendingWork`: the positions of its operator's unfinished *jobs*, which span several commits
- * (processor/pending-work.ts).
+ * `pendingWork`: the positions of its operator's unfinished jobs (processor/pending-work.ts).
  */
 export class StateStore {
   readonly definition: PlannedStore

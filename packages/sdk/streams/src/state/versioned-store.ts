@@ -1,8 +1,8 @@
 /**
  * Finds the row that a table had for a key at a given time (KIP-889).
  *
- * A *version* of a row is valid from its timestamp until the next version of its key, and a later
- * write wins a tie. A *tombstone* is a version that deletes the row. The table's own store has the
+ * A version of a row is valid from its timestamp until the next version of its key, and a later
+ * write wins a tie. A tombstone is a version that deletes the row. The table's own store has the
  * last write of each key, which need not be the newest version, because writes can be out of order.
  * A second store has the versions that were replaced, and the tombstones. To bound its size, the
  * caller advances a *horizon*, the time before which versions may be missing.

@@ -2,8 +2,8 @@
  * Decides how a join of a stream with a table waits for the table (docs/internals/WATERMARKS.md).
  *
  * Merging both topics by timestamp gives each record the right row only if both are sorted, and a
- * snapshot of a database is not. Where possible, the table is therefore *detached* from the merge:
- * the task loads it ahead of the stream. A join by event time keeps the earlier *versions* of the
+ * snapshot of a database is not. Where possible, the table is therefore detached from the merge:
+ * the task loads it ahead of the stream. A join by event time keeps the earlier versions of the
  * rows, and looks up the one that was valid at the timestamp of each stream record.
  */
 import {

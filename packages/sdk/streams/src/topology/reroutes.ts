@@ -1,6 +1,6 @@
 /**
- * Adds *reroutes* to a topology: repartition topics that become necessary while the application
- * runs (docs/internals/PARTITION-GROWTH.md). New nodes come last, so that tasks keep their IDs.
+ * Adds reroutes to a topology (docs/internals/PARTITION-GROWTH.md). New nodes come last, so that
+ * tasks keep their IDs.
  *
  * If several tasks would write one partition of an output that must stay in the order of event
  * time, their records are *gathered*: they first go to one task per partition, which merges them.

@@ -3,7 +3,7 @@
  * their topics wait for each other.
  *
  * A topology is cut into *sub-topologies*, which run as separate tasks and are connected by
- * internal *repartition topics*. A sub-topology needs a plan if the result of one of its operators
+ * internal repartition topics. A sub-topology needs a plan if the result of one of its operators
  * depends on the order of records, as that of a window or a join does, or if it feeds such a
  * sub-topology. Ideally each of its topics would wait for the earlier records of all the others.
  * But a topic may receive its records only because another one is processed, and waiting for it
@@ -15,7 +15,7 @@
  * customer. The response returns through a repartition topic. The responses may wait for `orders`.
  * But if an order at time 100 waited for the responses to reach 100, the request that advances them
  * would never be sent, so the plan omits that wait. A node that both topics feed then has no
- * *watermark*, which is the promise that no earlier record is still to come.
+ * watermark, and so no promise that no earlier record is still to come.
  *
  * See docs/internals/WATERMARKS.md.
  */
@@ -225,9 +225,9 @@ function sortedTopicsOf(flow: Dataflow, sorters: Nodes, topic: string): string[]
 }
 
 /**
- * Like `waitsOf`, but with *detached* tables, which are only looked up and so are loaded ahead of
- * the streams. Such a table waits only for the topics that it is computed from. A stream waits for
- * it through a `TableGate` (`awaitedTables`), instead of through the merge (`waitsFor`).
+ * Like `waitsOf`, but with detached tables. Such a table waits only for the topics that it is
+ * computed from. A stream waits for it through a `TableGate` (`awaitedTables`), instead of through
+ * the merge (`waitsFor`).
  */
 function lookupWaitsOf(
   flow: Dataflow,

@@ -1,7 +1,4 @@
-/**
- * Derives the *binding* of an Avro type: the equivalent Kafka Connect schema, and the conversions
- * of values to and from it (../binding.ts).
- */
+/** Derives the binding of an Avro type (../binding.ts). */
 import { type AvroField, type AvroRecord, type AvroType, typeName } from '@naru/schemas/avro'
 import { SerializationError, type Value } from '@naru/serdes'
 import { memoize, mismatch, tagOf } from '@naru/serdes/internal'

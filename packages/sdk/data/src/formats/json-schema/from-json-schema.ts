@@ -1,6 +1,6 @@
 /**
- * Derives the *binding* of a JSON Schema: the equivalent Kafka Connect schema, and the conversions
- * of values to and from it (../binding.ts). A part without a definite type becomes JSON text.
+ * Derives the binding of a JSON Schema (../binding.ts). A part without a definite type becomes JSON
+ * text.
  */
 import type { JsonSchema } from '@naru/schemas'
 import { SerializationError, type Value } from '@naru/serdes'

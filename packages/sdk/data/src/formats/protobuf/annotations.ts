@@ -1,7 +1,7 @@
 /**
  * Reads the attributes of a Kafka Connect field that Protobuf cannot express: its default, and its
- * *semantic type*, such as `io.debezium.time.MicroTimestamp`. Confluent's converter drops them.
- * to-protobuf.ts keeps them in the option `confluent.field_meta`, which does not change the bytes.
+ * semantic type. Confluent's converter drops them. to-protobuf.ts keeps them in the option
+ * `confluent.field_meta`, which does not change the bytes.
  */
 import { fieldParameter, type MessageField } from '@naru/schemas/protobuf'
 import { parseJson } from '@naru/serdes'

@@ -1,6 +1,6 @@
 /**
- * Derives the *binding* of a Protobuf message: the equivalent Kafka Connect schema, and the
- * conversions to and from the values of the *codec* in `@naru/serdes` (../binding.ts).
+ * Derives the binding of a Protobuf message (../binding.ts), for the values of the codec in
+ * `@naru/serdes`.
  */
 import {
   entryOf,
