@@ -64,7 +64,7 @@ export function healthChecks(state: ClusterState): HealthCheck[] {
   const others = [brokersCheck(state), offlineCheck(state), underReplicatedCheck(state)]
   const known = hasController(state) ? others : others.map(asLastKnown)
   const storage = storageChecks(state)
-  // A restored cluster is *held* until it has taken its object store over, and replicates nothing
+  // A restored cluster is held until it has taken its object store over, and replicates nothing
   // meanwhile. The storage check reports that cause, so it precedes the checks that fail from it.
   const ordered = state.cluster.isHeld ? [...storage, ...known] : [...known, ...storage]
   return [quorum, ...ordered, ...singleReplicaChecks(state), ...retentionChecks(state.cluster)]

@@ -96,7 +96,7 @@ export function fetchVoterPlan(
     const view = await admin.cluster.quorum()
     const { voters, impairedVoters } = view
     const observers = view.observers.filter(({ nodeId }) => !hasSoleRole(view, nodeId, 'broker'))
-    // A node that has lost its vote, as after a disk replacement, is *owed* it: the controller adds
+    // A node that has lost its vote, as after a disk replacement, is owed it: the controller adds
     // the node to the voters again unless it is removed explicitly.
     const owed = impairedVoters.filter(
       ({ nodeId }) => leaving.includes(nodeId) && !voters.some((voter) => voter.nodeId === nodeId),

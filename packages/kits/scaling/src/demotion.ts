@@ -1,5 +1,5 @@
 /**
- * Demotes and reinstates brokers, and waits until the leaders have moved. A *demoted* broker keeps
+ * Demotes and reinstates brokers, and waits until the leaders have moved. A demoted broker keeps
  * running, but gives up its partition leaderships and the controller role wherever another node can
  * take them. *Reinstating* undoes that. Both can be repeated.
  */

@@ -1,8 +1,8 @@
 /**
- * The IPC messages, besides `ready`, between the broker processes of one host (its *shards*) and
- * the *supervisor* that forks them. A shard sends `attached` once it has locked its directories. To
- * respond for the whole host, a shard sends `gather`. The supervisor then sends `request` to every
- * shard, and returns their `report`s in `gathered`.
+ * The IPC messages, besides `ready`, between the shards of one host and their supervisor. A shard
+ * sends `attached` once it has locked its directories. To respond for the whole host, a shard sends
+ * `gather`. The supervisor then sends `request` to every shard, and returns their `report`s in
+ * `gathered`.
  */
 import type { ShardStatus } from '@naru/base'
 

@@ -20,7 +20,7 @@ type Gather = (kind: string) => Promise<readonly ShardStatus[]>
 
 /**
  * One process of a shard, from its start to its exit, and the supervisor's end of its IPC channel.
- * protocol.ts explains the terms and messages.
+ * protocol.ts describes the messages.
  */
 export class ShardProcess extends ForkedServer<ReadyMessage, { nodeId: number }> {
   readonly #attached = Promise.withResolvers<void>()

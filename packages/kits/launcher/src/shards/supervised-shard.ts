@@ -30,10 +30,7 @@ export type Incarnation = Pick<
   'attached' | 'ready' | 'exited' | 'isReady' | 'isUp' | 'request' | 'handOver' | 'signal' | 'kill'
 >
 
-/**
- * Keeps one shard, that is, one of the brokers of a host, running. Each process that is started for
- * it is an *incarnation*.
- */
+/** Keeps one shard running. Each process that is started for it is an *incarnation*. */
 export class SupervisedShard {
   readonly #options: ShardOptions
   readonly #attached = Promise.withResolvers<void>()

@@ -15,10 +15,9 @@ const minSizeRatio = 1.25
 const minShiftBytes = 2 ** 20
 
 /**
- * The rounds of swapping, cheapest first. A *copy* is a replica that the plan puts on a broker that
- * does not have it yet. Each pair limits the copies that moving the large and the small replica may
- * add: 1 allows a new copy, 0 only redirects a planned one, and -1 must cancel one. Only the last
- * round thus raises the number of copies.
+ * The rounds of swapping, cheapest first. Each pair limits the copies that moving the large and the
+ * small replica may add: 1 allows a new copy, 0 only redirects a planned one, and -1 must cancel
+ * one. Only the last round thus raises the number of copies.
  */
 const budgets = [
   [1, -1],

@@ -1,8 +1,6 @@
 /**
- * The assignment that the reassignment planner edits, with running totals per broker. A *copy* is a
- * planned replica on a broker that does not have the partition yet. Several brokers, called
- * *shards*, may run on one *host*. They fail together, so a host gets at most one replica of a
- * partition.
+ * The assignment that the reassignment planner edits, with running totals per broker. The shards of
+ * one host fail together, so a host gets at most one replica of a partition.
  */
 import type { TopicPartition } from '@naru/client'
 

@@ -1,7 +1,7 @@
 /**
  * Plans partition moves. Pure and deterministic. The priorities are, in order: the replication
  * factor, racks, replicas per broker, bytes per broker, and leaders per broker. No plan puts two
- * replicas of a partition on one host. layout.ts explains the terms copy, host and shard.
+ * replicas of a partition on one host.
  */
 
 import { formatBytes, pluralize } from '@naru/base'

@@ -1,7 +1,7 @@
 /**
  * Authenticates each HTTP request of a service, and enforces the `access` that its route declares.
- * A service stores no users or ACLs of its own: it logs in to the cluster with the credentials
- * of the request's sender, the *caller*, and applies that user's Kafka ACLs. See sessions.ts.
+ * A service stores no users or ACLs of its own: it logs in to the cluster with the credentials of
+ * the caller, and applies that user's Kafka ACLs. See sessions.ts.
  */
 import { assert } from '@naru/base'
 import type { AclOperation } from '@naru/client'
