@@ -5,7 +5,7 @@
  * shape `State`, with one *section* for each kind of resource, and plan/plan.ts compares them. The
  * command changes only what the files *manage*, that is, the resources that they list. A config
  * that a listed resource omits is normally removed. With `--prune`, the command also deletes the
- * resources that a declared section omits. The *caller* is the user who runs the command, and whose
+ * resources that a declared section omits. The caller is the user who runs the command, and whose
  * ACLs may hide parts of the cluster.
  */
 import type { Acl, ClientQuota, UserView } from '@naru/client'

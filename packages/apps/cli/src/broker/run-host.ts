@@ -1,8 +1,7 @@
 /**
- * `naru start --shards`: runs several broker processes, the *shards*, on one host in order to use
- * its cores. This process is their *supervisor*. It restarts them, merges their logs, and accepts
- * the connections to the host's HTTP port, each of which it passes to a shard. See
- * docs/guides/SIZING.md#shards.
+ * `naru start --shards`: runs several shards on one host in order to use its cores. This process is
+ * their supervisor. It restarts them, merges their logs, and accepts the connections to the host's
+ * HTTP port, each of which it passes to a shard. See docs/guides/SIZING.md#shards.
  */
 import { createServer, type Socket } from 'node:net'
 import type { Address, Logger } from '@naru/base'

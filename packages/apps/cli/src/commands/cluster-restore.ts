@@ -1,8 +1,8 @@
 /**
  * `naru cluster restore` makes this cluster the owner of an object store, from which it loads
  * metadata and tiered records. The cluster is either empty, or has disks that are older than the
- * store. In the second case, a *conflict* is data that is lost if one side prevails, and `--from`
- * chooses the side. Brokers do the work; see docs/internals/CLUSTER-RESTORE.md.
+ * store. In the second case, `--from` chooses which side prevails in a conflict. Brokers do the
+ * work; see docs/internals/CLUSTER-RESTORE.md.
  */
 import { pluralize } from '@naru/base'
 import {

@@ -1,7 +1,7 @@
 /**
  * `naru mirror promote` ends the mirroring of topics, so that clients can write to them on the
- * target cluster. A dry run first checks that they have caught up. It returns a *fingerprint* of
- * the source's log ends, with which the real request fails if the source has changed since.
+ * target cluster. A dry run first checks that they have caught up. It returns a fingerprint of the
+ * source's log ends, with which the real request fails if the source has changed since.
  */
 import { pluralize } from '@naru/base'
 import {

@@ -1,8 +1,8 @@
 /**
- * `naru quorum rejoin`. After `naru quorum recover` has rebuilt the quorum from one broker, the
- * *survivor*, the metadata logs of the other brokers are *superseded*. This command lets such a
- * broker, while it is stopped, give up its metadata and keep its partitions. On a host with several
- * shards, it handles each. See docs/internals/QUORUM-RECOVERY.md.
+ * `naru quorum rejoin`. After `naru quorum recover` has rebuilt the quorum from the survivor, the
+ * metadata logs of the other brokers are superseded. This command lets such a broker, while it is
+ * stopped, give up its metadata and keep its partitions. On a host with several shards, it handles
+ * each. See docs/internals/QUORUM-RECOVERY.md.
  */
 import { max } from '@naru/base'
 import {

@@ -10,8 +10,7 @@ const remedy =
 
 /**
  * Whether to suggest `naru storage repair`, which helps only with damaged segments and pages. A
- * leader rewrites a damaged backup by itself, and a repair cannot work without the manifest. A
- * partition's *manifest* is the object that lists its data in the object store.
+ * leader rewrites a damaged backup by itself, and a repair cannot work without the manifest.
  */
 const hasLostRecords = ({ findings }: StorageVerification) =>
   findings.some(

@@ -1,7 +1,7 @@
 /**
- * Asks a mirror worker for a *promotion*, which ends the mirroring of topics and makes them
- * writable. The response is a stream of JSON lines: the current step, and last the outcome. Closing
- * the connection cancels the promotion, unless it has reached the step `promoting`.
+ * Asks a mirror worker for a promotion. The response is a stream of JSON lines: the current step,
+ * and last the outcome. Closing the connection cancels the promotion, unless it has reached the
+ * step `promoting`.
  */
 import { addAbortListener } from 'node:events'
 import { exitCodes, Failure, warn } from '@naru/cli-kit'

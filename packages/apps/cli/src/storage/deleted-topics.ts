@@ -1,5 +1,5 @@
 /**
- * The objects of a deleted tiered topic are *retained* in the object store for
+ * The objects of a deleted tiered topic are retained in the object store for
  * `naru.remote.storage.delete.delay.ms`, so that `naru topic restore` can bring the topic back.
  * *Erasing* deletes them before that time.
  */

@@ -1,8 +1,8 @@
 /**
  * The routes that only queues (share groups) have. group-routes.ts describes and seeks them.
  *
- * A *redrive* sends failed jobs to their queue again. A route is `isRepeatable` if it is safe to
- * retry, so that a large response may be replaced with an error when memory is short.
+ * A route is `isRepeatable` if it is safe to retry, so that a large response may be replaced with
+ * an error when memory is short.
  */
 import { type Clock, sleep } from '@naru/base'
 import type { FailedJob as DeadLetter } from '@naru/client'

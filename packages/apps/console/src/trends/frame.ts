@@ -1,10 +1,9 @@
 /**
- * The data model of the *trends*, the console's charts of the last 24 hours. Time is divided into
- * *steps*, and a *frame* has the health, write rates and lags of one step.
+ * The data model of the trends.
  *
  * There are two *tiers*: an hour of 10-second steps, and a day of 5-minute steps that summarize
- * those. Each tier is a ring buffer of *slots*, in which a new frame overwrites the oldest. Frames
- * are also saved in a compacted topic, to survive a restart.
+ * those. Each tier is a ring buffer, in which a new frame overwrites the oldest. Frames are also
+ * saved in a compacted topic, to survive a restart.
  */
 import { compileParser, type Static, Type } from '@naru/service-kit'
 import type { RecordedHealth } from '../trend-types.ts'

@@ -1,9 +1,8 @@
 /**
- * Records the console's trend charts. Every 10 seconds (a *step*), it samples the cluster and
- * stores the result as a *frame* (frame.ts). It then synchronizes with the *archive*, the topic
- * that keeps the frames. Each console does so on its own, so replicas need no leader, and fill each
- * other's gaps. A restored cluster is *held*, and serves no records, until it has taken over its
- * object store (docs/internals/CLUSTER-RESTORE.md).
+ * Records the console's trend charts. At every step of 10 seconds, it samples the cluster and
+ * stores the result as a frame (frame.ts). It then synchronizes with the *archive*, the topic that
+ * keeps the frames. Each console does so on its own, so replicas need no leader, and fill each
+ * other's gaps.
  */
 import { type Clock, type Logger, sleep } from '@naru/base'
 import { NaruError, type TopicPartition, type TopicView } from '@naru/client'

@@ -1,8 +1,7 @@
 /**
  * The values of the trend charts. A *series* belongs to one broker, topic or consumed topic of a
- * group, and has a value for each *slot*, a position in the ring buffers of frame.ts. The number of
- * series is bounded. In a full table, an *active* series, one with a value above 0, replaces one
- * that has long been idle.
+ * group, and has a value for each slot. The number of series is bounded. In a full table, an
+ * *active* series, one with a value above 0, replaces one that has long been idle.
  */
 import { maxNameBytes, maxSeries, type Row, slotCount, trendRetentionMs } from './frame.ts'
 

@@ -19,9 +19,8 @@ export interface Omissions {
 }
 
 /**
- * The trends of the last 24 hours, in memory of a fixed size. frame.ts explains frames, steps and
- * slots. A frame that the trend topic lacks is only flagged as unsaved, so an outage of any length
- * needs no further memory.
+ * The trends of the last 24 hours, in memory of a fixed size. A frame that the trend topic lacks is
+ * only flagged as unsaved, so an outage of any length needs no further memory.
  */
 export class TrendStore {
   readonly brokers = new SeriesTable(2, 'mean')

@@ -1,8 +1,7 @@
 /**
- * Keeps an expensive schema from blocking the registry. A *query* is a synchronous function of the
- * registry's state, which calls `analyze` for each *task*, such as parsing a schema
- * (core/schema-tasks.ts). A task first runs inline with a short timeout. If it exceeds that, it
- * runs in the *sandbox*, a separate process with resource limits.
+ * Keeps an expensive schema from blocking the registry. A query calls `analyze` for each task, such
+ * as parsing a schema (core/schema-tasks.ts). A task first runs inline with a short timeout. If it
+ * exceeds that, it runs in the sandbox.
  */
 import { hash } from 'node:crypto'
 import { serialize } from 'node:v8'

@@ -27,9 +27,9 @@ const retryBackoffMs = 50
 const requestOverheadBytes = 16_384
 
 /**
- * Runs reads (*queries*) on this instance and writes (*commands*) on the elected leader. Every
- * instance replays the schemas topic into memory, so its state may lag behind the leader's. To
- * *catch up* is to read that topic to its current end.
+ * Runs queries on this instance and commands on the elected leader. Every instance replays the
+ * schemas topic into memory, so its state may lag behind the leader's. To *catch up* is to read
+ * that topic to its current end.
  */
 export class Registry {
   readonly #context: Context

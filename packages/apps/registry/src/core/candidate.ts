@@ -36,8 +36,8 @@ const storedForms = new WeakMap<SchemaVersion, Forms>()
 
 /**
  * A schema that a client has submitted for a subject. The methods find it among the subject's
- * versions, validate it and check its compatibility, and parse it only if they must. Its metadata
- * and rules (the *contract*) are passed separately. An instance is valid until the state changes.
+ * versions, validate it and check its compatibility, and parse it only if they must. Its contract
+ * is passed separately. An instance is valid until the state changes.
  */
 export class Candidate {
   readonly #state: RegistryState

@@ -17,10 +17,7 @@ export class ContextIds {
    */
   readonly #owners = new Map<number, SchemaVersion>()
   #maxId = 0
-  /**
-   * The cluster's history when an id was last assigned. See `RegistryState.nextId`. A *history* is
-   * the life of a cluster since it last went back in time, by a restore or a quorum recovery.
-   */
+  /** The cluster's history when an id was last assigned. See `RegistryState.nextId`. */
   history = 0
 
   /** The highest id that was ever assigned. */

@@ -1,6 +1,6 @@
 /**
- * A schema's *contract* is its metadata and its rules, such as a validation or the encryption of a
- * field. The registry only stores and merges contracts. Clients run the rules.
+ * The contracts of schemas. The registry only stores and merges them. Clients run their rules, such
+ * as a validation or the encryption of a field.
  */
 
 export interface Metadata {

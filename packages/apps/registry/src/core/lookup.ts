@@ -1,7 +1,7 @@
 /**
- * Finds the version of a subject that matches a submitted schema and its *contract*: its metadata
- * and rules. Registration completes a contract from the config and the previous version
- * (contract.ts), so the stored one may differ from what the client sends.
+ * Finds the version of a subject that matches a submitted schema and its contract. Registration
+ * completes a contract from the config and the previous version (contract.ts), so the stored one
+ * may differ from what the client sends.
  */
 import type { Candidate, SchemaRequest } from './candidate.ts'
 import {

@@ -1,7 +1,4 @@
-/**
- * The data that the registry stores. A *context* is a namespace of subjects with its own schema ids
- * (contexts.ts). A *contract* is the metadata and rules of a schema (contract.ts).
- */
+/** The data that the registry stores. */
 import { hash } from 'node:crypto'
 import type { CompatibilityLevel, CompatibilityPolicy, SchemaType } from '@naru/schemas'
 import { type Contract, type ContractConfig, contractKey } from './contract.ts'

@@ -45,9 +45,7 @@ export function register(
     changes.unshift({ type: 'CONTEXT', context, value: true })
   }
   // The first id after a restore skips those that may have been lost (see `nextId`), and HISTORY
-  // records that this is done. It goes last: a backup with only HISTORY would never skip them. A
-  // *history* is the life of a cluster since it last went back in time, by a restore or a quorum
-  // recovery.
+  // records that this is done. It goes last: a backup with only HISTORY would never skip them.
   if (id === state.nextId(subject) && state.idsOf(subject).history !== state.history) {
     changes.push({ type: 'HISTORY', context, value: state.history })
   }

@@ -1,5 +1,5 @@
 /**
- * All work that a hostile schema can make expensive, such as parsing. Each *task* takes and returns
+ * All work that a hostile schema can make expensive, such as parsing. Each task takes and returns
  * plain data, so that it can run in a separate process (cluster/analysis.ts).
  */
 import { hash } from 'node:crypto'

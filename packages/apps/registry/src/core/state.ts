@@ -27,10 +27,7 @@ export type ReadonlyIds = Readonly<Omit<ContextIds, 'reserve' | 'retire' | 'repl
 const entryBytes = 1024
 const noIds: ReadonlyIds = new ContextIds()
 
-/**
- * The contents of the schemas topic, indexed. Lookups include soft-deleted versions. See model.ts
- * for the terms.
- */
+/** The contents of the schemas topic, indexed. Lookups include soft-deleted versions. */
 export class RegistryState {
   readonly options: StateOptions
   readonly #versions = new Map<string, SchemaVersion>()
@@ -122,8 +119,7 @@ export class RegistryState {
    * Reusing such an id would decode those records with the wrong schema, so the first id after a
    * restore (in a new history) leaves a gap. The gap is the distance between the leader epochs of
    * the two histories. A later restore starts at a higher epoch, so a second restore from the same
-   * backup also skips the ids that were assigned after the first. A *history* is the life of a
-   * cluster since it last went back in time, by a restore or a quorum recovery.
+   * backup also skips the ids that were assigned after the first.
    */
   nextId(scope: Scope): number {
     const { maxId, history } = this.idsOf(scope)

@@ -1,6 +1,6 @@
 /**
  * Maps the subject that a request names to the one that it means. The name may be an alias of
- * another subject, or may lack its *context*, a namespace that is written `:.context:name`.
+ * another subject, or may lack its context, which is written `:.context:name`.
  */
 import { type HttpApp, HttpError } from '@naru/service-kit'
 import type { Query } from '../cluster/analysis.ts'

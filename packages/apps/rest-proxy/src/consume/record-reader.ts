@@ -54,7 +54,7 @@ export const memoryBackoffMs = 250
 /**
  * Reads records as JSON. Its positions advance only past the records that `read` has returned. What
  * it has fetched beyond them, the *read-ahead*, can therefore be dropped at any time: on a seek,
- * after an error, or when the memory pool *evicts* the reader to free memory.
+ * after an error, or when the memory pool evicts the reader to free memory.
  */
 export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   transferredBytes = 0

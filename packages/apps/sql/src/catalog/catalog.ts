@@ -1,7 +1,7 @@
 /**
- * The catalog has the definitions of all streams and tables (together called *sources*), views,
- * types and persistent queries. A statement changes it by a *command*. Every server applies the
- * same commands in the same order (server/cluster/command-log.ts), and so has the same catalog.
+ * The catalog has the definitions of all sources, views, types and persistent queries. A statement
+ * changes it by a command. Every server applies the same commands in the same order
+ * (server/cluster/command-log.ts), and so has the same catalog.
  */
 import { didYouMean, SqlError } from '../errors.ts'
 import type { Name } from '../parser/ast.ts'

@@ -2,7 +2,7 @@
  * Follows the topics by which persistent queries feed each other, and derives two flags:
  *
  * `writesVersions`: a query normally caches a table's updates and writes only some. A join by event
- * time needs each intermediate value (*version*), so the writers of a joined table must write all.
+ * time needs each version of a row, so the writers of a joined table must write all.
  *
  * `isUnordered`: if several tasks or queries write one partition, each at its own speed, its rows
  * are not in the order of event time, and readers must allow for that. See "Chains of applications"

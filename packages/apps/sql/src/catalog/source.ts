@@ -1,4 +1,4 @@
-/** A *source* is a stream or table of the catalog: a topic with declared columns and formats. */
+/** The catalog's definition of a source: its topic, columns and formats. */
 import { type Span, SqlError } from '../errors.ts'
 import type { SourceKind, WindowType } from '../parser/ast.ts'
 import type { Semantics } from '../semantics.ts'

@@ -1,8 +1,7 @@
 /**
  * Checks between the queries that write a topic and those that read it. A reader may rely on rows
  * that are in the order of event time, on a bound for how long writers delay rows, or on getting
- * every update (*version*) of a table. See "Chains of applications" in
- * docs/internals/WATERMARKS.md.
+ * every version of a table's rows. See "Chains of applications" in docs/internals/WATERMARKS.md.
  */
 import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { queriesBefore, tableWritersOf, writersOf } from '../catalog/lineage.ts'

@@ -44,7 +44,7 @@ export interface NewSchema {
   readonly schema: Schema
 }
 
-/** How a new query takes the offsets of another, its *predecessor*. */
+/** How a new query takes the offsets of its predecessor. */
 export interface Handover {
   readonly queryId: string
   /**

@@ -1,7 +1,7 @@
 /**
  * Plans a persistent query again from the SQL text that the catalog stores. If a release with
  * another state layout (`currentStateVersion`) has created the query, it cannot run. Its error then
- * lists the statements that create a *successor*, a new query that replaces it.
+ * lists the statements that create a successor.
  */
 import { currentStateVersion, type PersistentQuery } from '../catalog/catalog.ts'
 import { formatColumns, type Source } from '../catalog/source.ts'

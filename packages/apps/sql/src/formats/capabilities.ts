@@ -1,6 +1,6 @@
 /**
- * What each serialization format can express. A key or value with one column is either *wrapped* in
- * a record, as `{"ID": 1}`, or *bare* (unwrapped), as `1`.
+ * What each serialization format can express. A key or value with one column is either wrapped or
+ * bare.
  */
 import type { Column, Format, FormatName } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'

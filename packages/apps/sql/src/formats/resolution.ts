@@ -2,11 +2,11 @@
  * Lets a SQL column keep its meaning while the schema of its topic evolves.
  *
  * A column is created from one version of a schema, the *declared* schema. Each record names the
- * version that encoded it, the *writer* schema, which may be older or newer. Between the two, a
- * field may have been renamed, changed its time unit, or become a union of several types. Reading
- * by name alone would then silently give NULL or a wrong number. `Resolver` compares the schemas
- * once for each writer schema, and returns a function that converts its decoded values. That
- * function throws an `EvaluationError` for a value that the column cannot represent.
+ * version that encoded it, the writer schema, which may be older or newer. Between the two, a field
+ * may have been renamed, changed its time unit, or become a union of several types. Reading by name
+ * alone would then silently give NULL or a wrong number. `Resolver` compares the schemas once for
+ * each writer schema, and returns a function that converts its decoded values. That function throws
+ * an `EvaluationError` for a value that the column cannot represent.
  *
  * Invariant: a column reads a field of the writer schema, under the name and with the type that the
  * field has there. Only if the writer has no such field does it get the default, or NULL.

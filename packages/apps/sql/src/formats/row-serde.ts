@@ -1,6 +1,6 @@
 /**
- * Converts between rows and the keys and values of a topic. A single column may be *bare*: written
- * as `1` instead of `{"ID": 1}`. A bare NULL value is then the same as a tombstone.
+ * Converts between rows and the keys and values of a topic. A bare NULL value is the same as a
+ * tombstone.
  */
 import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'

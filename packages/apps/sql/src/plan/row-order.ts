@@ -1,10 +1,9 @@
 /**
  * Finds the *ordered steps* of a plan, whose results depend on the order in which rows arrive. A
  * window waits for the watermark and so tolerates disorder. In contrast, order matters to a step
- * that keeps the first or last row of each key, expires its state, or computes a table whose
- * intermediate values (*versions*) a join looks up by event time. Such a step must sort its input
- * if upstream queries write that out of order. See "Chains of applications" in
- * docs/internals/WATERMARKS.md.
+ * that keeps the first or last row of each key, expires its state, or computes a table whose row
+ * versions a join looks up by event time. Such a step must sort its input if upstream queries write
+ * that out of order. See "Chains of applications" in docs/internals/WATERMARKS.md.
  */
 import { type AggregateStep, allSteps, type RankStep, type Step } from './steps.ts'
 

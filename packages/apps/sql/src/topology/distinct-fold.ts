@@ -1,6 +1,6 @@
 /**
  * Updates the state of a group for calls such as `COUNT(DISTINCT x)`. Such a call receives a value
- * only if it has not seen that value in the group. One *set* per group has the seen values of all
+ * only if it has not seen that value in the group. One set per group has the seen values of all
  * calls, each tagged with its call, in a separate store (distinct-sets.ts).
  */
 import type { TypedCall } from '../analyzer/typed.ts'

@@ -1,7 +1,7 @@
 /**
  * Implements `STATE_TTL`: deletes an operator's state for the keys that have had no record for a
  * span of event time. One store has the time of each key's latest record, and another queues the
- * keys by time. Each record triggers a *sweep*, which deletes a few expired keys from that queue.
+ * keys by time. With each record, a few expired keys are deleted from that queue.
  */
 import type { StoreDefinition } from '@naru/streams'
 import { encodeTime } from '../formats/sort-key.ts'

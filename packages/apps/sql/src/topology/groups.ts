@@ -1,7 +1,6 @@
 /**
- * Repartitions rows by *group*: their GROUP BY, PARTITION BY or join key. The operator of a group
- * receives `Change`s. When an update moves a table's row to another group, the old group gets a
- * removal, and the new one gets the row.
+ * Repartitions rows by group. The operator of a group receives `Change`s. When an update moves a
+ * table's row to another group, the old group gets a removal, and the new one gets the row.
  */
 import type { KStream, ProcessorSupplier, StoreDefinition } from '@naru/streams'
 import { checkedOrder, sortedByTime } from '@naru/streams/internal'

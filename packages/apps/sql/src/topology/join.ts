@@ -1,7 +1,6 @@
 /**
  * Builds a `JoinStep` with the joins of the Streams DSL. A stream that joins a table by event time
- * reads a *version store*, which keeps the earlier values (versions) of each row. See "Tables that
- * a stream looks up" in docs/internals/WATERMARKS.md.
+ * reads a version store. See "Tables that a stream looks up" in docs/internals/WATERMARKS.md.
  */
 import { compile, compileRow } from '../expressions/compile.ts'
 import { type Key, valuesOf } from '../formats/row-serde.ts'

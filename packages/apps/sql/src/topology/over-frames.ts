@@ -1,7 +1,6 @@
 /**
- * The state of the calls of `OVER` that share a *frame*, such as `ROWS 3 PRECEDING`. A partition
- * here is the rows with equal `PARTITION BY` values. over.ts supplies them in the order of event
- * time.
+ * The state of the calls of `OVER` that share a frame, such as `ROWS 3 PRECEDING`. over.ts supplies
+ * the rows of each partition in the order of event time.
  */
 import type { StoreDefinition } from '@naru/streams'
 import { aggregateOf } from '../analyzer/over-calls.ts'

@@ -1,8 +1,7 @@
 /**
  * Builds `LAG` and the aggregates with `OVER`. Rows wait in a timer queue until the watermark
- * passes them, and so are processed in the order of event time. A *frame* is the span of preceding
- * rows that a call covers, among those with the same `PARTITION BY` values (a partition). Its state
- * is updated as rows enter and leave, so the work per row does not grow with the frame.
+ * passes them, and so are processed in the order of event time. The state of a frame is updated as
+ * rows enter and leave, so the work per row does not grow with the frame.
  */
 import type { KStream, StreamRecord } from '@naru/streams'
 import { inTimeOrder, type OrderedSupplier, processWithTimers } from '@naru/streams/internal'

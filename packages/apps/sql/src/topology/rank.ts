@@ -1,7 +1,6 @@
 /**
- * Builds `ROW_NUMBER`, which keeps the first `limit` rows of each partition. A partition here is
- * the rows with equal `PARTITION BY` values. The plan (plan/ranking.ts) selects one of four
- * operators:
+ * Builds `ROW_NUMBER`, which keeps the first `limit` rows of each partition. The plan
+ * (plan/ranking.ts) selects one of four operators:
  *
  * - `firstArrivals` only counts, because its rows arrive in their final order.
  * - `sortedRows` maintains a table, and emits each number whose row has changed.

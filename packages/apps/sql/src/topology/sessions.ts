@@ -1,7 +1,7 @@
 /**
  * Builds `SESSION` in FROM, for a query that needs the single rows and not only their aggregate.
  * The bounds of a session are unknown until it closes, so its rows are stored until then, and are
- * emitted with the bounds appended. A partition here is the rows with equal `PARTITION BY` values.
+ * emitted with the bounds appended.
  */
 import { processWithTimers, type TimerSupplier } from '@naru/streams/internal'
 import { SqlError } from '../errors.ts'

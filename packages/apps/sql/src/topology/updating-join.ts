@@ -1,8 +1,8 @@
 /**
- * Builds a many-to-many join whose result is a table. Both sides are stored by join key (a
- * *group*). When a row changes, its result with each row of the other side is updated or deleted. A
- * row of a stream is deleted after the TTL. A side is *preserved* if an outer join also shows its
- * rows that have no match.
+ * Builds a many-to-many join whose result is a table. Both sides are stored by join key. When a row
+ * changes, its result with each row of the other side is updated or deleted. A row of a stream is
+ * deleted after the TTL. A side is *preserved* if an outer join also shows its rows that have no
+ * match.
  *
  * One change can have any number of results, so they are emitted in steps, between which the task
  * can pause. A `Cursor` records how far that has got.

@@ -1,6 +1,6 @@
 /**
- * The command topic, through which the SQL servers share their catalog. Each record is a *command*,
- * one change of the catalog, and every server applies all of them in order.
+ * The command topic, through which the SQL servers share their catalog. Each record is a command,
+ * and every server applies all of them in order.
  *
  * There is no leader. Any server may append, in a transaction that fences the previous writer. A
  * command is written only if the catalog against which it was validated is still the latest.

@@ -18,7 +18,7 @@ interface RequestOptions {
 /**
  * The main thread's side of a `SELECT` or `PRINT`. A query thread produces the response in chunks.
  * This class writes them to the client and records the progress, so that another thread can
- * continue if the first one is *lost*, that is, terminated or crashed.
+ * continue if the first one is lost.
  */
 export class QueryRequest {
   readonly session: Session

@@ -1,7 +1,7 @@
 /**
- * What the main thread and a query thread exchange for a `SELECT`: the main thread sends a *job*,
- * and receives the response in *chunks*. If the query thread is terminated (*lost*), the *cursors*
- * in those chunks let another thread continue reading a topic without repeating a row.
+ * What the main thread and a query thread exchange for a `SELECT`: the main thread sends a job, and
+ * receives the response in chunks. If the query thread is lost, the *cursors* in those chunks let
+ * another thread continue reading a topic without repeating a row.
  */
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Column } from '../../catalog/source.ts'

@@ -1,7 +1,7 @@
 /**
  * Executes a statement that changes the catalog: plans and authorizes it, creates its topic and
  * schemas, appends its command to the command topic, and only then deletes what it drops. If
- * another server appends first, the attempt is *lost*, and the statement is planned again.
+ * another server appends first, the statement is planned again.
  */
 
 import { type CommittedOffset, NaruError } from '@naru/client'

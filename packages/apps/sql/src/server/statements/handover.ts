@@ -1,6 +1,6 @@
 /**
- * Starts a query where its *predecessor* has stopped. If the predecessor still holds rows that it
- * has read, the attempt fails with an `UndrainedError`. The statement then drains the predecessor
+ * Starts a query where its predecessor has stopped. If the predecessor still holds rows that it has
+ * read, the attempt fails with an `UndrainedError`. The statement then drains the predecessor
  * (cluster/drains.ts), and is planned again.
  */
 import { sleep } from '@naru/base'

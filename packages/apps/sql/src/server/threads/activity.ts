@@ -1,7 +1,4 @@
-/**
- * What a thread is doing, in memory that it shares with its watchdog. A *turn* is one continuation
- * of a promise: the unit of work that nothing else on the thread can preempt.
- */
+/** What a thread is doing, in memory that it shares with its watchdog. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { promiseHooks } from 'node:v8'
 

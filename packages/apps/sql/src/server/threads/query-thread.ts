@@ -1,9 +1,8 @@
 /**
  * The main thread's handle on a worker thread. SQL can be arbitrarily expensive, so it runs on such
- * threads, as *jobs* (jobs.ts). A watchdog interrupts a job that exceeds its CPU or memory limit. A
- * persistent query that only delays its neighbors is *evicted*: restarted on the thread for slow
- * queries. If a thread is terminated, its other jobs fail with `ThreadLostError` and may be
- * retried.
+ * threads, as jobs (jobs.ts). A watchdog interrupts a job that exceeds its CPU or memory limit. A
+ * persistent query that only delays its neighbors is evicted. If a thread is terminated, its other
+ * jobs fail with `ThreadLostError` and may be retried.
  */
 import { once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'

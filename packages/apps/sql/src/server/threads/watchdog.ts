@@ -1,8 +1,8 @@
 /**
  * Watches one thread for a job that does not yield, or that takes too much memory. The limits apply
- * to one *turn*, an unbroken run of JavaScript (activity.ts), and only CPU time counts. Neither a
- * busy machine nor a long backfill therefore trips them. A persistent query that stays within the
- * limits but often blocks its thread is *evicted* to another thread.
+ * to one turn (activity.ts), and only CPU time counts. Neither a busy machine nor a long backfill
+ * therefore trips them. A persistent query that stays within the limits but often blocks its thread
+ * is evicted to another thread.
  */
 import { type Clock, formatBytes, sleep } from '@naru/base'
 import type { Turn } from './activity.ts'
