@@ -9,9 +9,6 @@
  * Invariants:
  * - The highest entry is never deleted, and its predecessor only after its files are published.
  * - A writer creates entry n + 1 only after the files of entry n are published.
- *
- * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery.
  */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import type { FileStore, StagedFile } from './file-store.ts'

@@ -53,7 +53,7 @@ export class PartitionWriter {
   readonly #log: CommitLog
   readonly #clock: Clock
   readonly #projector: SchemaProjector
-  /** Each file of values, with the *companion* files for the other parts of its records. */
+  /** Each file of values, with its companions. */
   readonly #fileSets = new Map<string, readonly OpenFile[]>()
   #batch: Batch | undefined
   #bufferedBytes = 0

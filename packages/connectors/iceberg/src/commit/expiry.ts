@@ -1,7 +1,6 @@
 /**
  * Expires a connector's own snapshots (table spec, "Snapshot Retention Policy"). Only files that
- * the sink has written are ever deleted. In Iceberg, a *manifest* is a file that lists some of a
- * table's data or delete files.
+ * the sink has written are ever deleted.
  */
 import { isAssertionFailure } from '@naru/base'
 import { readAvro } from '../spec/avro.ts'

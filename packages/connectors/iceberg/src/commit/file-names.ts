@@ -1,8 +1,7 @@
 /**
  * Names the files that the sink writes. Some stores accept only the patterns of Iceberg's Java
  * library, so the mark of a file's origin is part of its UUID: version 8, which RFC 9562 leaves to
- * applications, and `naru` as the first four bytes. In Iceberg, a *manifest* is a file that lists
- * some of a table's data or delete files.
+ * applications, and `naru` as the first four bytes.
  */
 import type { Random } from '@naru/base'
 import type { SnapshotId } from '../spec/metadata.ts'

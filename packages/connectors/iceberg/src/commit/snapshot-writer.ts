@@ -1,7 +1,4 @@
-/**
- * Writes the manifests of one snapshot, and commits it. In Iceberg, a *manifest* is a file that
- * lists some of a table's data or delete files.
- */
+/** Writes the manifests of one snapshot, and commits it. */
 import { type LiveFile, liveEntries, manifestFormatOf } from '../read/live-files.ts'
 import {
   type DataFile,

@@ -1,7 +1,4 @@
-/**
- * The decisions of a commit: its snapshot, its change to the table, and what it merges. In Iceberg,
- * a *manifest* is a file that lists some of a table's data or delete files.
- */
+/** The decisions of a commit: its snapshot, its change to the table, and what it merges. */
 import type { Random } from '@naru/base'
 import { type DataFile, fileContent, type ManifestFormat } from '../spec/manifest.ts'
 import type { ManifestFile } from '../spec/manifest-list.ts'

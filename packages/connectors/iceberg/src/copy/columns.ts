@@ -1,8 +1,8 @@
 /**
  * Decides how an Iceberg table follows a change of its source table's columns. A database logs no
- * events for the rows that DDL changes, so the sink must *backfill* them, for example with the
- * *initial* value that ADD COLUMN gave them. If it cannot know their values, it reports a *doubt*,
- * which stops the table. Neither is needed if the source sends all rows again.
+ * events for the rows that DDL changes, so the sink must *backfill* them, for example with a new
+ * column's initial value. If it cannot know their values, it reports a doubt. Neither is needed if
+ * the source sends all rows again.
  */
 import { promote } from '../records/evolution.ts'
 import { typeOfSchema } from '../records/inference.ts'

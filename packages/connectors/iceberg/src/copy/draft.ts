@@ -1,8 +1,7 @@
 /**
- * Keeps readers from seeing a half-filled table during a *load*, in which the source sends all rows
- * again. A load that would remove rows or values is written to a *draft*: an Iceberg branch with a
- * schema of its own, to which the table's branch is moved when the load is complete. A writer plans
- * as if the draft were the table, and `redirect` translates its commits. See
+ * Keeps readers from seeing a half-filled table during a load. A load that would remove rows or
+ * values is written to a draft, to which the table's branch is moved when the load is complete. A
+ * writer plans as if the draft were the table, and `redirect` translates its commits. See
  * docs/internals/decisions/0020-load-before-deleting.md.
  */
 import { ConnectError } from '@naru/connect-api'

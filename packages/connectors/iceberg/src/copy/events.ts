@@ -1,7 +1,6 @@
 /**
  * Interprets a Debezium event, a flat record or a tombstone as a change of one row. Records from
- * Naru's database sources also have a table *version*, which rises with each truncation or schema
- * change (docs/internals/TABLE-VERSIONS.md).
+ * Naru's database sources also have a table version (docs/internals/TABLE-VERSIONS.md).
  */
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import { type DataSchema, isStruct, nullData, type SchemaAndValue, type Value } from '@naru/data'

@@ -1,8 +1,8 @@
 /**
  * Converts change events to rows of an Iceberg table's current schema. Partitions are read at
- * different speeds, so an event can have an older *version* of its source table than the Iceberg
- * table has (state.ts). Such a *late* event loses the columns that were dropped since, and gets the
- * *initial* values of those that were added. An event is *obsolete*, and ignored, if a later
+ * different speeds, so an event can have an older version of its source table than the Iceberg
+ * table has (state.ts). Such a late event loses the columns that were dropped since, and gets the
+ * initial values of those that were added. An event is *obsolete*, and ignored, if a later
  * truncation or reload has replaced it.
  */
 import { ConnectError, DataError } from '@naru/connect-api'

@@ -1,8 +1,7 @@
 /**
- * What an Iceberg table that copies database tables has applied of each such *source*: its columns,
- * and its *version*, which rises with each truncation or schema change
- * (docs/internals/TABLE-VERSIONS.md). The state is a table property that is committed together with
- * the rows. Unlike a snapshot's summary, a property survives the expiry of snapshots.
+ * What an Iceberg table has applied of each database table that it copies: its columns and its
+ * version (docs/internals/TABLE-VERSIONS.md). The state is a table property that is committed
+ * together with the rows. Unlike a snapshot's summary, a property survives the expiry of snapshots.
  */
 import { ConnectError, DataError } from '@naru/connect-api'
 import { type DataSchema, parseJson, type SchemaAndValue } from '@naru/data'

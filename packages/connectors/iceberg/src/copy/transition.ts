@@ -1,11 +1,8 @@
 /**
- * Plans the *transition* that an Iceberg table needs before it can take an event with a new version
- * of its source table: deleting all rows, changing the schema, or filling in a new column.
+ * Plans the transition that an Iceberg table needs before it can take an event with a new version
+ * of its source table.
  *
- * In a *load*, the source sends all rows again, and a *draft* branch may collect them (draft.ts).
- * An event is *late* if the table already has the columns of a later version. A *doubt* is a reason
- * why the rows might end up differing from the source's, and stops the table until an operator
- * accepts it. See docs/internals/TABLE-VERSIONS.md#in-a-sink.
+ * The rows of a load may go to a draft (draft.ts). See docs/internals/TABLE-VERSIONS.md#in-a-sink.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectError } from '@naru/connect-api'

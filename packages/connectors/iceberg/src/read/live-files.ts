@@ -1,7 +1,4 @@
-/**
- * The files of a snapshot, and the deletes that apply to each (table spec, "Scan Planning"). In
- * Iceberg, a *manifest* is a file that lists some of a table's data or delete files.
- */
+/** The files of a snapshot, and the deletes that apply to each (table spec, "Scan Planning"). */
 import { ConnectError } from '@naru/connect-api'
 import type { Table } from '../commit/table.ts'
 import {

@@ -1,7 +1,4 @@
-/**
- * Table metadata (table spec, "Table Metadata"), and the changes that a catalog accepts. In
- * Iceberg, a *manifest* is a file that lists some of a table's data or delete files.
- */
+/** Table metadata (table spec, "Table Metadata"), and the changes that a catalog accepts. */
 import { ConnectError } from '@naru/connect-api'
 import type { PartitionSpec } from './partitioning.ts'
 import type { Schema } from './schema.ts'

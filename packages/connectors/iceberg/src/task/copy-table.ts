@@ -1,6 +1,5 @@
 /**
- * The settings and the first schema of a *copy*: an Iceberg table that has one row for each key,
- * and follows the updates, deletes and schema changes of a database table (copy/transition.ts).
+ * The settings and the first schema of a copy, which has one row for each key (copy/transition.ts).
  */
 import { ConnectError, type SinkRecord } from '@naru/connect-api'
 import { requireBaseline } from '@naru/relational'

@@ -3,10 +3,10 @@
  *
  * An Iceberg commit is expensive, so the writer buffers change events, and commits their net effect
  * together with their offsets. Each event is *shaped*, or converted to the table's columns, when it
- * arrives, so that an invalid record fails alone. Some events first need a *transition*: a change
- * of the whole table, such as a new column or a truncation, which is committed at once. Other tasks
- * write to the same table and make transitions too, so the writer's *view* of the table can become
- * stale while events are buffered. A commit then shapes those events again.
+ * arrives, so that an invalid record fails alone. Some events first need a transition, which is
+ * committed at once. Other tasks write to the same table and make transitions too, so the writer's
+ * *view* of the table can become stale while events are buffered. A commit then shapes those events
+ * again.
  *
  * Invariant: a commit has the effect of exactly the buffered events, whose offsets it stores. No
  * event may be added while it runs, because the whole buffer is discarded afterward.
@@ -86,7 +86,7 @@ export class CopyWriter extends TableWriter {
     this.#view = this.#viewOf(this.#metadata)
   }
 
-  /** The *loads*, in which a source sends all rows again, that are sent but not yet completed. */
+  /** The loads that are sent but not yet completed. */
   override get endingLoads(): readonly EndingLoad[] {
     const { metadata } = this.table
     if (this.#ending?.metadata !== metadata) {
@@ -215,8 +215,8 @@ export class CopyWriter extends TableWriter {
   }
 
   /**
-   * The table as of its last refresh. During some loads, this is its *draft* instead: a branch that
-   * receives the writes, so that readers keep the old rows until the load is complete.
+   * The table as of its last refresh. During some loads, this is its draft instead, so that readers
+   * keep the old rows until the load is complete.
    */
   get #metadata(): TableMetadata {
     return withDraft(this.table.metadata, this.#delta.branch)

@@ -1,10 +1,10 @@
 /**
  * The Iceberg sink's task, which routes records to tables and commits them periodically.
  *
- * A table either gets every record appended, or is a *copy* of a database table. A copy that fails
- * permanently is *set aside*: the worker pauses its partitions and retries them, while the others
- * continue. In a *load*, a source sends all rows of a table again. If the load would remove rows or
- * values, the copy shows its result only once all tasks have stored it (copy/draft.ts).
+ * A table either gets every record appended, or is a copy of a database table. A copy that fails
+ * permanently is set aside: the worker pauses its partitions and retries them, while the others
+ * continue. If a load would remove rows or values, the copy shows its result only once all tasks
+ * have stored it (copy/draft.ts).
  */
 import { isDeepStrictEqual } from 'node:util'
 import {

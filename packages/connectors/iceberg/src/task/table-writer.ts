@@ -18,7 +18,7 @@ export interface WriterContext
 /** Adds a record that is known to fit to the next commit. */
 export type PreparedWrite = () => Promise<void> | void
 
-/** A *load*, in which a source sends all rows of a table again, that the source has finished. */
+/** A load that the source has finished. */
 export interface EndingLoad {
   readonly topic: string
   readonly source: string

@@ -11,7 +11,7 @@ import { type CompanionName, companionNames } from '../companions.ts'
 import { joinPath } from '../layout/layout.ts'
 import type { FileSource, StoredFile } from './file-source.ts'
 
-/** A file of values, and its *companions* with the records' other parts. Any may be absent. */
+/** A file of values, and its companions. Any may be absent. */
 export interface FileSet {
   /** The common start of the paths. */
   readonly base: string
