@@ -1,7 +1,4 @@
-/**
- * The options that all benchmarks share. The *baseline* is the cluster with which the others are
- * compared.
- */
+/** The options that all benchmarks share. */
 
 import { usageError } from '@naru/cli-kit'
 import { bootstrapOf, type ConnectionOptions } from '@naru/cli-kit/client'

@@ -1,7 +1,4 @@
-/**
- * Benchmark report: one row per cluster and partition count, with ratios to the baseline. The
- * *baseline* is the cluster with which the others are compared.
- */
+/** Benchmark report: one row per cluster and partition count, with ratios to the baseline. */
 import type { Field, View } from '@naru/cli-kit'
 import { type BenchStats, cpuPerGb } from './bench-stats.ts'
 

@@ -1,8 +1,4 @@
-/**
- * Partitions that a test can restore to earlier points, behind the port of a `HistoryGuard`. A
- * *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery.
- */
+/** Partitions that a test can restore to earlier points, behind the port of a `HistoryGuard`. */
 import { firstLeaderEpochOf, historyOf } from '@naru/model'
 import { assignOffset, encodeBatch, encodeMarker, fillerBatch } from '@naru/records'
 

@@ -1,4 +1,4 @@
-/** The result of `applications`. The *baseline* is the first cluster, to which ratios refer. */
+/** The result of `applications`. */
 import { table, type View } from '@naru/cli-kit'
 import { formatSummary, markdownTable, ratioOf } from '../compare/report.ts'
 import type { Measurement } from '../compare/rows.ts'

@@ -1,4 +1,3 @@
-/** The *baseline* is the cluster with which the working tree is compared. */
 import { interruptSignal, printRows, usageError } from '@naru/cli-kit'
 import { duration, examples, integer, keyValue, Option, resultCommand } from '@naru/cli-kit/program'
 import { durationOption, nameList } from '../bench-commands.ts'

@@ -1,7 +1,4 @@
-/**
- * Starts, or connects to, the clusters of a comparison. The *baseline* is the cluster with
- * which the others are compared.
- */
+/** Starts, or connects to, the clusters of a comparison. */
 import { withClient } from '@naru/cli-kit/client'
 import { connect } from '@naru/client'
 import { launchTemporaryCluster, type TemporaryClusterOptions } from '@naru/launcher'

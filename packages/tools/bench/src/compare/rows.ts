@@ -1,7 +1,4 @@
-/**
- * Turns the samples of all rounds into the rows of a comparison. The *baseline* is the cluster with
- * which the others are compared.
- */
+/** Turns the samples of all rounds into the rows of a comparison. */
 import type { Pairing, PairingName } from './pairings.ts'
 import { type Summary, summarize } from './statistics.ts'
 import type { Metric, Sample } from './workloads.ts'

@@ -1,7 +1,4 @@
-/**
- * Adds flipped bits and power losses to the transaction workload. A *round* is one write to the
- * journal (docs/internals/JOURNAL.md).
- */
+/** Adds flipped bits and power losses to the transaction workload. */
 import type { SeededRandom, SimulatedFile } from '@naru/fakes'
 import { readableBytes } from '@naru/log'
 import { batchesOf, lastOffsetAt } from '@naru/records'

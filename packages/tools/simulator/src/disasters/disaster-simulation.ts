@@ -1,7 +1,6 @@
 /**
  * Simulates every way in which a cluster with a store goes back in time, up to three times in a
- * row, and an operator who recovers it. See docs/guides/RECOVERY.md. A *history* is the life of a
- * cluster since it last went back in time, by a restore or a quorum recovery.
+ * row, and an operator who recovers it. See docs/guides/RECOVERY.md.
  */
 import { SeededRandom } from '@naru/fakes'
 import { decodeMetadataRecords, historyIdOf } from '@naru/metadata'

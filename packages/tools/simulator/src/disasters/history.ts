@@ -1,7 +1,4 @@
-/**
- * The machines of a cluster from one disaster to the next, on a network of their own. A *history*
- * is the life of a cluster since it last went back in time, by a restore or a quorum recovery.
- */
+/** The machines of a cluster from one disaster to the next, on a network of their own. */
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { emptyImage, type MetadataImage, type PartitionImage } from '@naru/metadata'
 import type { RestoreReport } from '@naru/tiering'

@@ -1,7 +1,6 @@
 /**
- * An operator, who sees only what the commands print, and follows docs/guides/RECOVERY.md. A
- * *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery. Rule B5 is in docs/internals/CLUSTER-RESTORE.md.
+ * An operator, who sees only what the commands print, and follows docs/guides/RECOVERY.md. Rule B5
+ * is in docs/internals/CLUSTER-RESTORE.md.
  */
 import { isLoading } from '@naru/metadata'
 import { isError, kafkaErrors } from '@naru/model'

@@ -1,7 +1,6 @@
 /**
- * Checks that no history loses or reassigns what the store has, unless an operator has agreed. A
- * *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery. Rule B5 is in docs/internals/CLUSTER-RESTORE.md.
+ * Checks that no history loses or reassigns what the store has, unless an operator has agreed. Rule
+ * B5 is in docs/internals/CLUSTER-RESTORE.md.
  */
 import { min } from '@naru/base'
 import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'

@@ -1,7 +1,7 @@
 /**
  * Randomized simulation of one log directory on a faulty disk. Invariants: no append is
  * acknowledged after an I/O error, data lost to corruption is reported, and corrupt data is never
- * served. A *round* is one write to the journal (docs/internals/JOURNAL.md).
+ * served.
  */
 
 import type { SeededRandom, SimulatedDisk, SimulatedFile } from '@naru/fakes'

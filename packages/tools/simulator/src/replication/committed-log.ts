@@ -1,8 +1,7 @@
 /**
  * All batches that any leader of a partition has committed. This append-only log is the reference
- * that replicas and clients are checked against. Only an unclean election revokes batches. A
- * partition's *manifest* is the object that lists its data in the object store. Rule T4 is in
- * docs/internals/TIERED-STORAGE.md.
+ * that replicas and clients are checked against. Only an unclean election revokes batches. Rule T4
+ * is in docs/internals/TIERED-STORAGE.md.
  */
 import { min } from '@naru/base'
 import { hasDeleteHorizon, readBatchHeader } from '@naru/records'

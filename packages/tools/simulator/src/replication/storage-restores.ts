@@ -1,8 +1,4 @@
-/**
- * Takes backups of simulated machines, and restores all or part of them. A *storage stamp* is a
- * number that rises as a directory is written, and so reveals an older copy of it
- * (docs/internals/RESTORED-STORAGE.md).
- */
+/** Takes backups of simulated machines, and restores all or part of them. */
 import type { SeededRandom, SimulatedDisk } from '@naru/fakes'
 import { decodeMetadataRecords } from '@naru/metadata'
 import type { ClusterNode } from '../cluster/cluster-node.ts'

@@ -1,6 +1,6 @@
 /**
- * Checks every change of a bucket that several clusters use. A partition's *manifest* is the object
- * that lists its data in the object store. Rule T4 is in docs/internals/TIERED-STORAGE.md.
+ * Checks every change of a bucket that several clusters use. Rule T4 is in
+ * docs/internals/TIERED-STORAGE.md.
  */
 import { max } from '@naru/base'
 import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'

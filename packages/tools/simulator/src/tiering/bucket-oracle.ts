@@ -1,7 +1,6 @@
 /**
- * Checks every change of the bucket, and remembers what its manifests have listed. A partition's
- * *manifest* is the object that lists its data in the object store. The numbered rules are in
- * docs/internals/TIERED-STORAGE.md.
+ * Checks every change of the bucket, and remembers what its manifests have listed. The numbered
+ * rules are in docs/internals/TIERED-STORAGE.md.
  */
 import { max } from '@naru/base'
 import type { ObjectChange, SimulatedObjectStore } from '@naru/fakes'

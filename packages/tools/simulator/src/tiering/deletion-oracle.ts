@@ -1,6 +1,5 @@
 /**
- * Rule T4: checks the deletions of tiered records, including those during an outage. A partition's
- * *manifest* is the object that lists its data in the object store. Rule T4 is in
+ * Checks the deletions of tiered records, including those during an outage, against rule T4 in
  * docs/internals/TIERED-STORAGE.md.
  */
 import { max, min } from '@naru/base'

@@ -1,6 +1,5 @@
 /**
- * Rules T7 and T12, checked against the objects of the store. A partition's *manifest* is the
- * object that lists its data in the object store. The numbered rules are in
+ * Rules T7 and T12, checked against the objects of the store. The numbered rules are in
  * docs/internals/TIERED-STORAGE.md.
  */
 import { isDeepStrictEqual } from 'node:util'

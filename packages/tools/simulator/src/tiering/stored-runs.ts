@@ -1,7 +1,4 @@
-/**
- * Reads the runs of shared objects straight from the store, without the code of a fold. A
- * partition's *manifest* is the object that lists its data in the object store.
- */
+/** Reads the runs of shared objects straight from the store, without the code of a fold. */
 import type { SimulatedObjectStore } from '@naru/fakes'
 import {
   type Manifest,

@@ -1,7 +1,4 @@
-/**
- * A read_committed consumer that rereads one partition from random offsets and replicas. A
- * partition's *manifest* is the object that lists its data in the object store.
- */
+/** A read_committed consumer that rereads one partition from random offsets and replicas. */
 import type { SeededRandom } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { apis } from '@naru/protocol'
