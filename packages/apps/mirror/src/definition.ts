@@ -1,7 +1,7 @@
 /**
  * What a mirror copies, and under which names. A mirror has one of three modes:
- * - `preserve` keeps topic names and offsets. Its copies are read-only until a *promotion* ends the
- *   mirroring, as in a failover or at the end of a migration.
+ * - `preserve` keeps topic names and offsets. Its copies are read-only until a promotion, as in a
+ *   failover or at the end of a migration.
  * - `prefixed` produces the records again, to topics whose names start with the mirror's name.
  * - `rollback` appends the new records of promoted topics to their originals on Apache Kafka.
  */

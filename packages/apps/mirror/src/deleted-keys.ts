@@ -1,8 +1,7 @@
 /**
  * Finds the keys that a copy keeps although its source has deleted them. Compaction removes a
- * tombstone after `delete.retention.ms`, and a mirror that lags for longer never sees it. store.ts
- * defines links and checkpoints. A link has `forks` only if it copies a migrated topic back to
- * Apache Kafka.
+ * tombstone after `delete.retention.ms`, and a mirror that lags for longer never sees it. A link
+ * has `forks` only if it copies a migrated topic back to Apache Kafka.
  */
 import { hash } from 'node:crypto'
 import type { Client, TopicPartition } from '@naru/client'

@@ -14,10 +14,9 @@ export class DivergenceError extends Error {
   readonly reason: string
 
   /**
-   * The usual remedy is to delete the copy. That advice must not be given in a *rollback*, which
-   * copies a migrated topic back to Apache Kafka, and is the only case in which `link.forks` is
-   * set. Its target is the user's original topic, so the message only says that Kafka's records
-   * remain.
+   * The usual remedy is to delete the copy. That advice must not be given in a rollback, which is
+   * the only case in which `link.forks` is set. Its target is the user's original topic, so the
+   * message only says that Kafka's records remain.
    */
   constructor(reason: string, link?: Link) {
     const remedy = link?.forks

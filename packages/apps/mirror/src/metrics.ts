@@ -1,8 +1,4 @@
-/**
- * A worker's Prometheus metrics, with one sample per mirror. A *pass* is one round of the periodic
- * synchronization (sync/synchronizer.ts). A *promotion* ends the mirroring of a topic, and makes
- * its copy writable.
- */
+/** A worker's Prometheus metrics, with one sample per mirror. */
 import { Counter, Gauge, type Registry } from 'prom-client'
 import type { Mirror } from './mirror.ts'
 import type { Worker } from './worker.ts'

@@ -1,4 +1,4 @@
-/** A *mirror* copies topics from a source cluster to a target. definition.ts explains its modes. */
+/** A mirror, as one worker runs it. definition.ts explains its modes. */
 import { type Client, connect } from '@naru/client'
 import { logErrors } from '@naru/client/internal'
 import type { ServiceContext } from '@naru/service-kit'
@@ -42,8 +42,7 @@ export class Mirror implements AsyncDisposable {
   }
 
   /**
-   * A *link* pairs a source topic with its copy. These are the links whose copy exists, even if the
-   * topic was since removed from the mirror or *promoted* (made writable on the target).
+   * The links whose copy exists, even if the topic was since removed from the mirror or promoted.
    */
   get links(): Link[] {
     return linksOf(this.context.store, this.#initial).filter((link) => link.targetTopicId !== '')

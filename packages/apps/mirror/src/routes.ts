@@ -1,4 +1,4 @@
-/** A worker's HTTP API. store.ts defines links, promotions and reversals. */
+/** A worker's HTTP API. */
 import { Readable } from 'node:stream'
 import { KeyedQueue, SerialQueue } from '@naru/async'
 import { type Clock, sleep } from '@naru/base'

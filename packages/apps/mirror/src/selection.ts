@@ -1,7 +1,4 @@
-/**
- * Finds where a selection of topics does less than it appears to. A *link* pairs a source topic
- * with its copy.
- */
+/** Finds where a selection of topics does less than it appears to. */
 import { HttpError } from '@naru/service-kit'
 import {
   type Definition,

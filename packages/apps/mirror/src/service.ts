@@ -1,8 +1,4 @@
-/**
- * Configures and starts a *worker*, the process that runs the mirrors of one target cluster. A
- * mirror in the mode `preserve` keeps topic names and offsets. One in the mode `prefixed` produces
- * the records again, to topics whose names start with the name of the mirror.
- */
+/** Configures and starts a worker. definition.ts explains the modes of a mirror. */
 import { ConfigError } from '@naru/model'
 import {
   clusterSecurity,

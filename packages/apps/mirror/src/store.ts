@@ -1,12 +1,4 @@
-/**
- * The definitions and state of all mirrors, replayed from two topics of the target cluster.
- *
- * A *link* pairs a source topic with its copy. A *promotion* ends the copying and makes the copy
- * writable. A *reversal* then mirrors it back to the *former primary*, the original source, whose
- * log is first truncated to what both have. If that cluster is Apache Kafka, a *rollback* appends
- * to its log instead. Mirrors that do not preserve offsets keep a *checkpoint* for each partition:
- * the next source offset, and *runs* that map source to target offsets (copy/offset-runs.ts).
- */
+/** The definitions and state of all mirrors, replayed from two topics of the target cluster. */
 import type { Client, Producer } from '@naru/client'
 import {
   CompactedTopic,

@@ -1,7 +1,6 @@
 /**
- * Runs this process's share of every mirror in the store. A *worker* is a process that runs
- * mirrors. The workers of a target cluster form a group, which assigns each some *shards*: fixed
- * parts of the work (shards.ts). definition.ts explains the modes of a mirror.
+ * Runs this process's share of every mirror in the store. The workers of a target cluster form a
+ * group, which assigns each some shards (shards.ts). definition.ts explains the modes of a mirror.
  */
 
 import { unlessAborted } from '@naru/async'

@@ -1,9 +1,7 @@
 /**
- * Lets a sink ask the source connector of a table to send all its rows again (a *reload*). An
- * *origin* is a captured table with its source connector and topic, as the source's offsets show
- * it. Requests travel through the config topic. Each names a table version, and is fulfilled once
- * the table's *baseline* (its last truncation or full reload) is later than that version. See
- * docs/internals/TABLE-STATES.md.
+ * Lets a sink ask the source connector of a table for a reload. Requests travel through the config
+ * topic. Each names a table version, and is fulfilled once the table's baseline is later than that
+ * version. See docs/internals/TABLE-STATES.md.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { RawConfig, TableProblem } from '@naru/connect-api'

@@ -1,7 +1,7 @@
 /**
  * Source offsets in Kafka's format: the key `[connector, partition]` and the offset, as JSON. The
- * topic also has each task's *marks*, which record how far the task has written its output, so that
- * it can detect a restore of the cluster (tasks/source-marks.ts).
+ * topic also has each task's marks, by which it detects a restore of the cluster
+ * (tasks/source-marks.ts).
  */
 import type { Producer, ProducerRecord } from '@naru/client'
 import { decodeMarks, encodeMarks, type Mark } from '@naru/client/internal'

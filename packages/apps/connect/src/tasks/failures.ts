@@ -4,11 +4,7 @@ import { ConnectError } from '@naru/connect-api'
 const maxTraceLength = 8192
 const maxCauses = 4
 
-/**
- * Between the attempts of a sink at a table that is set aside. A table is *set aside* when a
- * problem stops its copying, while the other tables continue
- * (docs/reference/connectors/table-states.md).
- */
+/** Between the attempts of a sink at a table that is set aside. */
 export const trialBackoff = { initialMs: 1000, maxMs: 30_000 }
 
 /** Whether a restart from the committed offsets may succeed without an operator. */

@@ -19,9 +19,9 @@ const encodingHint =
 
 /**
  * Lets a source find out in advance which records cannot be encoded, or are too large for the
- * producer or the broker. The source can then omit them and *set aside* their table (report it as
- * broken, and send it again later) instead of failing. Once the source has yielded a batch, it is
- * too late to note the omission: the batch's offsets are already past the record.
+ * producer or the broker. The source can then omit them and set their table aside instead of
+ * failing. Once the source has yielded a batch, it is too late to note the omission: the batch's
+ * offsets are already past the record.
  */
 export class RecordChecks {
   readonly #run: TaskRun<SourcePlan>

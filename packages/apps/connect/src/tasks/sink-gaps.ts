@@ -1,6 +1,6 @@
 /**
- * Decides what a sink does at a *gap* (decision 0023). Most sinks log it and continue. A sink that
- * keeps a *copy* of a database table would silently lack rows after deleted records, so it stops
+ * Decides what a sink does at a gap (decision 0023). Most sinks log it and continue. A sink that
+ * keeps a copy of a database table would silently lack rows after deleted records, so it stops
  * there, unless its config explicitly sets `auto.offset.reset`.
  */
 import { type Client, formatPartition, type GapError, NaruError } from '@naru/client'

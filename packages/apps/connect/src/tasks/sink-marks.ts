@@ -1,8 +1,7 @@
 /**
  * Stops a sink from skipping records after the cluster was restored from a backup. If a partition
  * is restored to offset 80 and the sink is at 100, new records take the offsets 80 to 99, and the
- * sink would never read them. Each restore starts a new *history* of the cluster. The metadata of
- * each committed offset therefore has a *mark*, which names the history of that offset and is
+ * sink would never read them. The metadata of each committed offset therefore has a mark, which is
  * checked when the partition is assigned. See docs/internals/RESTORED-POSITIONS.md.
  */
 import { type CommittedOffset, formatPartition, type GroupConsumer, NaruError } from '@naru/client'

@@ -1,10 +1,10 @@
 /**
  * Runs one sink task: consumes its topics, converts the records, passes them to the connector's
  * `put`, and commits only the offsets that the connector has made durable. Three helpers take part:
- * - table-tracker.ts *sets aside* a failing or locked table: it pauses its partitions while the
+ * - table-tracker.ts sets aside a failing or locked table: it pauses its partitions while the
  *   others continue. That needs `host.origins`, the tables of the cluster's source connectors.
- * - sink-marks.ts adds a *mark* to each committed offset, which names the cluster's *history*. A
- *   restore from a backup starts a new history, in which an offset can refer to another record.
+ * - sink-marks.ts adds a mark to each committed offset, because the same offset can refer to
+ *   another record after a restore.
  * - backlog-waits.ts runs a connector's action once all tasks have caught up (`afterBacklog`).
  */
 import { isDeepStrictEqual } from 'node:util'

@@ -2,10 +2,10 @@
  * Detects that a restore from a backup has taken a source's offsets and its output back to
  * different points, after which the source would skip or repeat records.
  *
- * Each commit ends with *marks*, which say where the task's records end in every partition that it
- * has written, including those of the offsets topic. A *baseline* mark says that the task has
- * written nothing after an offset. A mark is *void* if its topic was deleted or recreated. A
- * starting task compares the marks with the logs. See docs/internals/RESTORED-POSITIONS.md.
+ * Each commit ends with marks, which say where the task's records end in every partition that it
+ * has written, including those of the offsets topic. A mark is *void* if its topic was deleted or
+ * recreated. A starting task compares the marks with the logs. See
+ * docs/internals/RESTORED-POSITIONS.md.
  */
 import { formatPartition, type ProducerRecord, type TopicPartition } from '@naru/client'
 import type { HistoryGuard, LogOffset, Mark } from '@naru/client/internal'

@@ -16,8 +16,8 @@ import { isTransient } from './failures.ts'
 
 export interface OffsetWriter extends Pick<ConnectorOffsets, 'records' | 'copy'> {
   /**
-   * Returns the records that end a commit. These *marks* store how far the task has written each
-   * partition, so that it can detect a restore of the cluster (source-marks.ts).
+   * Returns the records that end a commit. These marks let the task detect a restore of the cluster
+   * (source-marks.ts).
    */
   marks(written: Iterable<LogOffset>): Promise<ProducerRecord[]>
 }

@@ -1,10 +1,9 @@
 /**
  * Decides how a sink continues a partition that it has stopped, at a record that it cannot store or
- * at a *gap* of deleted records. It may skip records only if a *reload* replaces them, in which the
- * source sends the whole table again. Each record carries its table's rising *version*, and its
- * *baseline*: the version of the last truncation, or of the last reload that also deletes rows. A
- * rejected record is *superseded* once the source has replaced its table's rows, its row or one of
- * its columns, whatever the reason for the rejection was. See docs/internals/TABLE-STATES.md.
+ * at a gap of deleted records. It may skip records only if a reload replaces them. Each record
+ * carries its table's version and baseline. A rejected record is *superseded* once the source has
+ * replaced its table's rows, its row or one of its columns, whatever the reason for the rejection
+ * was. See docs/internals/TABLE-STATES.md.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '@naru/base'

@@ -11,8 +11,7 @@
  * | `set-aside` | Paused at a rejected record, or at a gap | A trial is due, or a reload follows |
  * | `retrying` | Read again from that record | The record is stored, or fails again |
  *
- * A *stop* is the first record that the sink lacks, and a *trial* delivers it again. In a *reload*,
- * the source sends the whole table again.
+ * A *stop* is the first record that the sink lacks, and a *trial* delivers it again.
  *
  * Invariants: a partition continues beyond a stop only if the record was stored or a reload
  * replaces it. Nothing is known at a start, so only a measurement makes a partition `following`.

@@ -2,7 +2,7 @@
  * Runs the state machine of table-recovery.ts for each partition of a sink task, and reports the
  * states of its tables. One background loop measures how far the partitions are behind. Another
  * retries the paused ones. It also reads ahead for a reload, and may request one from the table's
- * *origin*, its source connector. See docs/internals/TABLE-STATES.md.
+ * origin. See docs/internals/TABLE-STATES.md.
  */
 import { sleep } from '@naru/base'
 import {

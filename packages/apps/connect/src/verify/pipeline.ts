@@ -2,7 +2,7 @@
  * Lets `naru connect verify` wait until a database's changes have passed through the source
  * connector, the topic and the sink, and ask the source to send rows again. The tasks may run on
  * other workers, so progress is read from committed offsets, and requests go through the config
- * topic. A table is *set aside* if a connector has stopped copying it because of a problem.
+ * topic.
  */
 import { sleep } from '@naru/base'
 import type { ConsumedRecord } from '@naru/client'

@@ -1,8 +1,8 @@
 /**
- * Finds out where a table's rows end up, for `naru connect verify`. The source supplies two made-up
- * *samples*: events of the same row that differ in time, operation and log position. Both go
- * through the transforms of the source and of the sink. If they take different routes, the route
- * depends on more than the table, and the table cannot be verified.
+ * Finds out where a table's rows end up, for `naru connect verify`. The source supplies two
+ * samples, events of the same row that differ in time, operation and log position. Both go through
+ * the transforms of the source and of the sink. If they take different routes, the route depends on
+ * more than the table, and the table cannot be verified.
  */
 import { ConnectError, type ConnectRecord, type SinkRecord } from '@naru/connect-api'
 import { nullData } from '@naru/data'

@@ -1,7 +1,7 @@
 /**
  * Presents a source's table and a sink's table as rows that can be compared. Each source row goes
  * through the transforms and the sink's own conversion, which yields the row that the sink should
- * have. The route's *samples* are two different events of the same row (routing.ts).
+ * have.
  */
 import { isDeepStrictEqual } from 'node:util'
 import {

@@ -1,8 +1,8 @@
 /**
  * Runs `naru connect verify` for one sink: finds the source tables that reach it, and compares each
- * with its *copy*, the table that the sink writes (comparison.ts). A *problem* prevents a table's
- * comparison. A *loss* is something that the copy lacks even if the compared rows are equal, such
- * as a column that is not captured. See docs/internals/VERIFICATION.md.
+ * with its copy (comparison.ts). A *problem* prevents a table's comparison. A *loss* is something
+ * that the copy lacks even if the compared rows are equal, such as a column that is not captured.
+ * See docs/internals/VERIFICATION.md.
  */
 import { abortable } from '@naru/async'
 import { sleep } from '@naru/base'

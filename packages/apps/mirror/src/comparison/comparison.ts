@@ -1,8 +1,7 @@
 /**
  * Reads the topics and groups of a mirror's source and target, and compares them. The periodic
  * synchronization applies the result, `status` prints it, and `promote` checks it before it makes
- * the copies writable. A *rollback* is a mirror that copies migrated topics from Naru back to
- * Apache Kafka. store.ts defines links and checkpoints.
+ * the copies writable.
  */
 import { type Definition, selectsGroup, selectsTopic, targetTopicOf } from '../definition.ts'
 import { linksOf, type Mirror } from '../mirror.ts'

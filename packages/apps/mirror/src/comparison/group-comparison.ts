@@ -2,7 +2,7 @@
  * Compares the consumer groups and queues (share groups) of a mirror's two clusters, and
  * *translates* the source's committed offsets into offsets of the copies. In the mode `preserve`,
  * both logs have the same offsets. The modes `prefixed` and `rollback` produce the records again,
- * and need a map (copy/offset-runs.ts). store.ts defines links and promotions.
+ * and need a map (copy/offset-runs.ts).
  */
 import { max, min } from '@naru/base'
 import type { CommittedOffset } from '@naru/client'

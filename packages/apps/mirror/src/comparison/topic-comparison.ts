@@ -1,7 +1,6 @@
 /**
- * Derives the phase and the lag of each mirrored topic from snapshots of both clusters. store.ts
- * defines links, promotions, reversals and rollbacks. *Late writes* are records that the source has
- * beyond the point where a promotion ended the copying.
+ * Derives the phase and the lag of each mirrored topic from snapshots of both clusters. *Late
+ * writes* are records that the source has beyond the point where a promotion ended the copying.
  */
 import { max, pluralize } from '@naru/base'
 import { mirrorStateConfig } from '@naru/model'

@@ -1,6 +1,6 @@
 /**
  * Turns the batches of a source log into appends that keep their offsets. The target accepts only
- * contiguous offsets, so each *gap* that compaction or retention has left is filled with empty
+ * contiguous offsets, so each gap that compaction or retention has left is filled with empty
  * batches.
  *
  * An *orphan* is a transaction that is open on the target, but whose records the source has since

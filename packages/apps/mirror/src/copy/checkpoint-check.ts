@@ -1,5 +1,5 @@
 /**
- * Checks that a copied partition ends where its *checkpoint* says, before copying resumes (see
+ * Checks that a copied partition ends where its checkpoint says, before copying resumes (see
  * transactional-copy.ts). The two are in different topics of the target. A restore or an unclean
  * election can take either back without the other, and the mirror would then skip or repeat
  * records.

@@ -4,8 +4,8 @@
  * All partitions share one consumer, but a failure must affect only its own partition. Each has a
  * *task*, which is waiting, resuming (finding out from the target where to continue), or running.
  * Two loops drive the tasks. `#pump` fetches batches and writes them. `#supervise` creates the
- * tasks for the *links*, the pairs of a source topic and its copy, and resumes those that are due.
- * After most errors a task waits and resumes. If the logs have diverged, it stops permanently.
+ * tasks for the links, and resumes those that are due. After most errors a task waits and resumes.
+ * If the logs have diverged, it stops permanently.
  *
  * Invariant: a running task only moves forward in the source's log. It can go back only by
  * resuming, which takes the position from what the target has stored, and never from memory.
@@ -14,9 +14,6 @@
  * consumer and backs off, while the other partitions continue. It resumes at 150 if the target has
  * stored the write, and otherwise at 100. If the target has 150 but the source now ends at 120, the
  * source has lost records that the copy has, and the task stops with a `DivergenceError`.
- *
- * A *history* is the life of a cluster since it last went back in time, by a restore or a quorum
- * recovery.
  */
 import { assert, backoffMs, isAssertionFailure, sleep } from '@naru/base'
 import { type Client, formatPartition, GapError, type TopicPartition } from '@naru/client'

@@ -1,9 +1,9 @@
 /**
  * Detects deletions that the copy of a compacted topic has missed. If the mirror lags, the source
- * may remove a tombstone before it is copied, and the copy keeps that key forever. Any *gap* in the
- * fetched offsets may have held one, so the mirror stores that an *audit* is due before it copies
- * on. The audit compares the keys of both logs (deleted-keys.ts), and clears that note if it finds
- * none that only the copy has.
+ * may remove a tombstone before it is copied, and the copy keeps that key forever. Any gap in the
+ * fetched offsets may have held one, so the mirror stores that an audit is due before it copies on.
+ * The audit compares the keys of both logs (deleted-keys.ts), and clears that note if it finds none
+ * that only the copy has.
  */
 import type { TopicConfigEntry } from '@naru/client'
 import { formatPartition } from '@naru/client'

@@ -1,7 +1,7 @@
 /**
  * Translates a consumer group's offsets for a mirror that produces records again instead of
  * preserving their offsets. Transaction markers, aborted records and compaction shift the two logs
- * against each other, so the map is a list of *runs*. Some are dropped to bound its size.
+ * against each other, so the map is a list of runs. Some are dropped to bound its size.
  */
 
 /** `count` records with consecutive offsets in both logs. */

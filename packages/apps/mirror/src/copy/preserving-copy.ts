@@ -1,7 +1,7 @@
 /**
  * Copies whole batches, including transaction markers, to the same offsets on the target. No
  * progress is stored: copying resumes at the target's log end, and the broker rejects an append
- * that starts elsewhere. append-planner.ts explains gaps and orphans.
+ * that starts elsewhere. append-planner.ts explains orphans.
  */
 
 import { assert, max, min } from '@naru/base'

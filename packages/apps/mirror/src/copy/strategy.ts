@@ -1,7 +1,6 @@
 /**
  * The interface between copier.ts and the two ways to write a copy: at the original offsets
- * (preserving-copy.ts) or at new ones (transactional-copy.ts). A *link* pairs a source topic with
- * its copy.
+ * (preserving-copy.ts) or at new ones (transactional-copy.ts).
  */
 import type { Client, IsolationLevel } from '@naru/client'
 import type { FetchedBatches } from '@naru/client/internal'

@@ -1,12 +1,9 @@
 /**
- * Copies committed records with an ordinary producer, so they get new offsets. This serves
- * *prefixed* mirrors, which rename their topics, and *rollbacks*, which append to the original
- * topics on Apache Kafka from their *fork* on (rollback/fork.ts).
+ * Copies committed records with an ordinary producer, so they get new offsets. This serves mirrors
+ * in the mode `prefixed`, and rollbacks from their fork on (rollback/fork.ts).
  *
  * Each record is copied exactly once, because one transaction writes both the records and the
- * partition's *checkpoint*: the next source offset, and a map of offsets (offset-runs.ts). The
- * partitions of a *shard* (shards.ts) share one transactional producer. store.ts defines links and
- * promotions.
+ * partition's checkpoint. The partitions of a shard (shards.ts) share one transactional producer.
  */
 import { assert, type Clock, isAssertionFailure, max, min } from '@naru/base'
 import {

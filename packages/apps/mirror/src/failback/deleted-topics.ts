@@ -1,7 +1,7 @@
 /**
  * Handles the topics that users deleted after a failover, when the mirror is reversed. Such a topic
- * was *promoted* (made writable) on the standby cluster and then deleted there. Its original may
- * still exist on the former primary, and its *link*, the stored pairing of the two, on the standby.
+ * was promoted on the standby cluster and then deleted there. Its original may still exist on the
+ * former primary, and its link on the standby.
  */
 import type { Client } from '@naru/client'
 import type { Mirror } from '../mirror.ts'

@@ -1,9 +1,8 @@
 /**
- * Finds the offset up to which two logs agree after a failover. The *former primary* was the
- * mirror's source, and may have records that were never copied. The *current primary* has the copy,
- * which a *promotion* made writable, and has other records at those offsets. Before the mirror can
- * run backwards, the former primary must save its own records and truncate them
- * (topic-reversal.ts).
+ * Finds the offset up to which two logs agree after a failover. The former primary may have records
+ * that were never copied. The current primary has the promoted copy, with other records at those
+ * offsets. Before the mirror can run backwards, the former primary must save its own records and
+ * truncate them (topic-reversal.ts).
  */
 import { max, min } from '@naru/base'
 import type { Client, TopicPartition } from '@naru/client'

@@ -1,7 +1,6 @@
 /**
  * Saves the records that were never mirrored before a failover in a topic `_unmirrored.TOPIC.N`.
- * Reversing the mirror then truncates them from their original topic (topic-reversal.ts). store.ts
- * defines promotions and reversals.
+ * Reversing the mirror then truncates them from their original topic (topic-reversal.ts).
  */
 
 import type { Client, TopicPartition } from '@naru/client'

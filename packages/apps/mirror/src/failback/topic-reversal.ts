@@ -1,12 +1,11 @@
 /**
- * After a failover, turns the original topic on the *former primary* into a copy of the current
+ * After a failover, turns the original topic on the former primary into a copy of the current
  * primary's. The topic is made read-only (the state `demoting`), the records that only it has are
  * saved in another topic, and its log is truncated to what both clusters have. The topic's state
  * and the stored plan record the progress, so every step can be repeated after a crash.
  *
  * A *barrier* is an empty append, which the leader acknowledges once it rejects writes and has
- * committed its whole log. See docs/internals/MIRRORING.md#reversal. store.ts defines links, their
- * epochs, and promotions.
+ * committed its whole log. See docs/internals/MIRRORING.md#reversal.
  */
 
 import { sleep } from '@naru/base'

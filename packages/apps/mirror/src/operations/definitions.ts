@@ -1,7 +1,4 @@
-/**
- * Creates, changes and deletes mirrors. definition.ts explains their modes, and store.ts defines
- * links, promotions and checkpoints.
- */
+/** Creates, changes and deletes mirrors. definition.ts explains their modes. */
 import { randomId } from '@naru/base'
 import { HttpError, isNaru } from '@naru/service-kit'
 import {

@@ -1,9 +1,9 @@
 /**
- * Implements `naru mirror reverse`. After a failover, applications write to the *promoted* copies
- * on the other cluster. This makes the local cluster, the mirror's former source, its target. On
- * Naru, the topics are truncated and mirrored again (failback/topic-reversal.ts). On Apache Kafka,
- * a *rollback* appends to them (rollback/start.ts). The *epoch* of a topic's link (store.ts) counts
- * its reversals, so that a stale cluster cannot become the source of a newer one.
+ * Implements `naru mirror reverse`. After a failover, applications write to the promoted copies on
+ * the other cluster. This makes the local cluster, the mirror's former source, its target. On Naru,
+ * the topics are truncated and mirrored again (failback/topic-reversal.ts). On Apache Kafka, a
+ * rollback appends to them (rollback/start.ts). The epoch of a topic's link keeps a stale cluster
+ * from becoming the source of a newer one.
  */
 import type { Client, TopicView } from '@naru/client'
 import { batchApi, checkUnprotected } from '@naru/client/internal'

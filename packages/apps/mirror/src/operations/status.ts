@@ -1,8 +1,4 @@
-/**
- * Presents a comparison of a mirror's clusters, with the errors that its workers have stored.
- * store.ts defines links, promotions and audits. A *pass* is one round of the periodic
- * synchronization (sync/synchronizer.ts).
- */
+/** Presents a comparison of a mirror's clusters, with the errors that its workers have stored. */
 import { pluralize } from '@naru/base'
 import { type Comparison, compareClusters } from '../comparison/comparison.ts'
 import type { GroupComparison } from '../comparison/group-comparison.ts'

@@ -1,6 +1,6 @@
 /**
  * Compares the committed records of a partition in both clusters. definition.ts explains the modes
- * of a mirror. store.ts defines links, promotions, reversals, checkpoints and runs.
+ * of a mirror.
  */
 import { mapConcurrently, SerialQueue } from '@naru/async'
 import { max, min, sleep } from '@naru/base'

@@ -1,12 +1,11 @@
 /**
  * Checks that a mirror's topics can be promoted without losing records.
  *
- * A *promotion* ends the copying from the source cluster, and makes the copies writable. Whatever
- * reaches the source afterward stays behind, and a mirror cannot stop the source's producers. The
- * check therefore compares the clusters repeatedly, until the source's logs have stopped growing
- * and there is no *obstacle*, such as a partition that lags. A *fingerprint*, the hash of the topic
- * ids and the source's log ends, shows whether anything has changed between two comparisons. The
- * check writes only what the periodic synchronization would write, so it can be repeated freely.
+ * Whatever reaches the source after a promotion stays behind, and a mirror cannot stop the source's
+ * producers. The check therefore compares the clusters repeatedly, until the source's logs have
+ * stopped growing and there is no obstacle. A *fingerprint*, the hash of the topic ids and the
+ * source's log ends, shows whether anything has changed between two comparisons. The check writes
+ * only what the periodic synchronization would write, so it can be repeated freely.
  *
  * Invariant: unless the promotion is forced, a plan that ends the copying of a topic has no
  * obstacle. `promote` asserts this before it changes anything.
@@ -75,7 +74,7 @@ export async function checkPromotion(
   if (request.force) return checkForced(mirror, request, signal)
   const plan = await untilQuiet(mirror, request, signal)
   // Compaction may have removed a tombstone before it was copied, which leaves a deleted key in the
-  // copy. An *audit* compares the keys of the partitions where that is possible.
+  // copy. An audit compares the keys of the partitions where that is possible.
   const unaudited = plan.pending
     .flatMap(({ link }) => partitionsOf(link).map((partition) => ({ link, partition })))
     .filter(({ link, partition }) => mirror.context.store.audits.has(partitionKey(link, partition)))

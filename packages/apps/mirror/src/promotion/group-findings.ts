@@ -1,9 +1,6 @@
 /**
- * Decides what happens to each consumer group in a *promotion*, which ends the mirroring of topics
- * and makes them writable on the target. An *obstacle*, such as consumers that still run on the
- * source, prevents the promotion unless it is forced. An *alignment* is the set of offset changes
- * with which a group continues on the target where it stopped on the source. store.ts defines
- * links, rollbacks and forks.
+ * Decides what happens to each consumer group in a promotion. Consumers that still run on the
+ * source, for example, are an obstacle.
  */
 import { min, pluralize } from '@naru/base'
 import { type CommittedOffset, formatPartition } from '@naru/client'

@@ -1,8 +1,4 @@
-/**
- * Sets the target's group offsets before a *promotion* makes the mirrored topics writable. An
- * *alignment* is the set of offset changes with which one group continues where it stopped on the
- * source.
- */
+/** Aligns the target's group offsets before a promotion makes the mirrored topics writable. */
 import { mapConcurrently } from '@naru/async'
 import { messageOf } from '../errors.ts'
 import type { Mirror } from '../mirror.ts'

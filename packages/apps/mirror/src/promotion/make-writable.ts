@@ -1,9 +1,8 @@
 /**
- * The last steps of a *promotion*, which ends the mirroring of topics so that applications can
- * write to them. All topics go together from the state `mirroring`, in which only the mirror
- * writes, through `promoting`, in which nothing does, to `none`. A rollback's topics on Apache
- * Kafka have no such states, so its producers are fenced instead. See
- * docs/internals/MIRRORING.md#promotion. store.ts defines links, reversals and rollbacks.
+ * The last steps of a promotion. All topics go together from the state `mirroring`, in which only
+ * the mirror writes, through `promoting`, in which nothing does, to `none`. A rollback's topics on
+ * Apache Kafka have no such states, so its producers are fenced instead. See
+ * docs/internals/MIRRORING.md#promotion.
  */
 
 import { isDeepStrictEqual } from 'node:util'

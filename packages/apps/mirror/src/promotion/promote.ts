@@ -1,7 +1,6 @@
 /**
- * Runs a *promotion*, which ends the mirroring of topics so that applications can move to the
- * target. It checks that the copies are complete, gives the groups the source's offsets, and makes
- * the topics writable. See docs/internals/MIRRORING.md#promotion.
+ * Runs a promotion. It checks that the copies are complete, gives the groups the source's offsets,
+ * and makes the topics writable. See docs/internals/MIRRORING.md#promotion.
  */
 import { assert } from '@naru/base'
 import { HttpError } from '@naru/service-kit'

@@ -1,8 +1,4 @@
-/**
- * The request and the responses of `POST /mirrors/NAME/promote`. A *promotion* ends the copying of
- * topics from the source cluster, and makes the copies on the target writable, so that applications
- * can move there.
- */
+/** The request and the responses of `POST /mirrors/NAME/promote`. */
 import { type Static, Type } from '@naru/service-kit'
 import { topicPatterns } from '../definition.ts'
 import type { GroupReset } from '../sync/group-alignment.ts'

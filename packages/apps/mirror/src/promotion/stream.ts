@@ -1,4 +1,4 @@
-/** Reports the progress of a *promotion*, which makes mirrored topics writable, as JSON lines. */
+/** Reports the progress of a promotion as JSON lines. */
 import { type Clock, sleep } from '@naru/base'
 import { HttpError, type StreamedResponse } from '@naru/service-kit'
 import { messageOf } from '../errors.ts'

@@ -1,7 +1,6 @@
 /**
- * Decides whether topics are ready for their *promotion*, which ends their mirroring and makes them
- * writable. Each copy must have all of the source's records, and no open transaction. A *link*
- * pairs a source topic with its copy. make-writable.ts explains the states of a topic.
+ * Decides whether topics are ready for their promotion. Each copy must have all of the source's
+ * records, and no open transaction. make-writable.ts explains the states of a topic.
  */
 import { HttpError } from '@naru/service-kit'
 import type { Comparison } from '../comparison/comparison.ts'

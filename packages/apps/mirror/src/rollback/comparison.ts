@@ -1,8 +1,7 @@
 /**
- * Completes the comparison of the clusters (comparison/comparison.ts) for a *rollback*, which
- * copies migrated topics from Naru back to Apache Kafka. The records get other offsets there, so
- * group offsets are translated through offset-map.ts. This also counts the *foreign* records, which
- * other producers have written on Kafka.
+ * Completes the comparison of the clusters (comparison/comparison.ts) for a rollback. The records
+ * get other offsets on Apache Kafka, so group offsets are translated through offset-map.ts. The
+ * comparison also counts the foreign records.
  */
 import { mapConcurrently } from '@naru/async'
 import { max } from '@naru/base'

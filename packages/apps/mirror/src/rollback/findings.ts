@@ -1,7 +1,4 @@
-/**
- * Warns of how Apache Kafka will differ from Naru after a *rollback*, which copies migrated topics
- * back to it. *Foreign* records are those that other producers have written on Kafka meanwhile.
- */
+/** Warns of how Apache Kafka will differ from Naru after a rollback. */
 import { pluralize } from '@naru/base'
 import { formatPartition, type TopicPartition } from '@naru/client'
 import type { GroupComparison } from '../comparison/group-comparison.ts'

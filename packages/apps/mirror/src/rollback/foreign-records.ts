@@ -1,9 +1,8 @@
 /**
- * Counts *foreign* records in a rollback from Naru to Apache Kafka: those that other producers have
- * committed on Kafka after the *fork*, where the migration stopped copying. Naru lacks them.
+ * Counts the foreign records of a rollback, which Naru lacks.
  *
- * The mirror notes each *gap* between its own batches that its commit marker does not explain. A
- * gap may also hold aborted records or an open transaction, so it is read only once it is below the
+ * The mirror notes each gap between its own batches that its commit marker does not explain. A gap
+ * may also hold aborted records or an open transaction, so it is read only once it is below the
  * last stable offset.
  */
 import { type Client, formatPartition, type TopicPartition } from '@naru/client'

@@ -1,11 +1,11 @@
 /**
  * Finds where the rollback of a migration must start to copy a partition back to Apache Kafka.
  *
- * A migration copies Kafka's log to Naru at the same offsets. The *promotion* ends the copying and
+ * A migration copies Kafka's log to Naru at the same offsets. The promotion ends the copying and
  * makes the topic writable. It aborts open transactions, and appends a *producer reset marker*, a
- * control record that separates the copied records from those written on Naru. The *fork* is where
- * the two logs part. Its `source` is the first offset on Naru to copy back, and its `target` is the
- * offset on Kafka at which the common records end.
+ * control record that separates the copied records from those written on Naru. The fork's `source`
+ * is the first offset on Naru to copy back, and its `target` is the offset on Kafka at which the
+ * common records end.
  *
  * Invariant: `source` is after `target`, because the promotion's markers lie between them. The
  * exception is a partition that was empty at the promotion: it has no marker, and both are 0.

@@ -3,12 +3,11 @@
  *
  * A rollback copies records from Naru (the source) back to Apache Kafka (the target), where they
  * get other offsets, because transaction markers take up offsets on both sides. The map consists of
- * *runs*, `[source, target, count]`, of records that are consecutive in both logs. Every
- * transaction starts a new run, so the partition's checkpoint, the *head*, keeps only the latest
- * runs. Earlier runs move to *pages*: records of {@link offsetMapTopic} that commit with the
- * checkpoint. The head and each page have a bounded list of pointers,
- * `[first source offset, address]`, to earlier pages. As in a skip list, the pointers are sparser
- * the further back they lead.
+ * runs, `[source, target, count]`. Every transaction starts a new run, so the partition's
+ * checkpoint, the *head*, keeps only the latest runs. Earlier runs move to pages in
+ * {@link offsetMapTopic}, which commit with the checkpoint. The head and each page have a bounded
+ * list of pointers, `[first source offset, address]`, to earlier pages. As in a skip list, the
+ * pointers are sparser the further back they lead.
  *
  * Invariant: the last pointer always leads to the directly preceding page, so every run stays
  * reachable when other pointers are dropped.

@@ -1,7 +1,7 @@
 /**
  * Stores the map from Naru's offsets to Kafka's during a rollback to Apache Kafka (offset-map.ts).
- * The newest entries are in each partition's checkpoint. Older ones are moved into *pages*: records
- * of a topic on Kafka, whose *address* is their offset in that topic.
+ * The newest entries are in each partition's checkpoint. Older ones are moved into pages, whose
+ * *address* is their offset in their topic.
  */
 import type { Transaction } from '@naru/client'
 import { batchApi, readPages } from '@naru/client/internal'

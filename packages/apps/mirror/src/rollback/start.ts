@@ -1,8 +1,7 @@
 /**
- * Starts a *rollback*, which undoes a migration from Apache Kafka by appending Naru's newer records
- * to the original topics. For each topic that was *promoted* (made writable) on Naru, this finds
- * the *fork* at which the logs depart (fork.ts), and stores it in a *link* between the two topics.
- * The workers then copy from there. This file does not change the topics themselves.
+ * Starts a rollback. For each topic that was promoted on Naru, this finds the fork (fork.ts), and
+ * stores it in the topic's link. The workers then copy from there. This file does not change the
+ * topics themselves.
  */
 import { mapConcurrently } from '@naru/async'
 import { type Client, formatPartition, type TopicPartition, type TopicView } from '@naru/client'

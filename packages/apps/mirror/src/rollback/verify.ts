@@ -1,7 +1,5 @@
 /**
- * Compares the records that a rollback has appended with their originals. A *rollback* copies
- * migrated topics from Naru back to Apache Kafka, from the *fork* at which their logs part
- * (fork.ts). store.ts defines links, promotions and checkpoints.
+ * Compares the records that a rollback has appended since the fork (fork.ts) with their originals.
  */
 import type { Client } from '@naru/client'
 import type { StoredRecord } from '@naru/records'

@@ -1,6 +1,6 @@
 /**
  * Tracks how old the target's records and group offsets are, which is what a failover would lose.
- * The times are updated by each *pass* of the periodic synchronization (synchronizer.ts).
+ * The times are updated by each pass of the periodic synchronization (synchronizer.ts).
  */
 import { min } from '@naru/base'
 import type { TopicPartition } from '@naru/client'

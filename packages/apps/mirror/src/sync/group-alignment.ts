@@ -1,7 +1,7 @@
 /**
- * Overwrites the offsets of groups on the target, when a topic is *promoted* (made writable there)
- * or *reversed* (turned from the original into the copy). Unlike the periodic copy in
- * group-sync.ts, such an *alignment* may undo progress that a group has made on the target.
+ * Overwrites the offsets of groups on the target, when a topic is promoted or reversed. Unlike the
+ * periodic copy in group-sync.ts, such an alignment may undo progress that a group has made on the
+ * target.
  */
 import { min } from '@naru/base'
 import { type Client, type CommittedOffset, formatPartition } from '@naru/client'

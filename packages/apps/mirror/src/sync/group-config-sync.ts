@@ -1,7 +1,4 @@
-/**
- * Copies the configs of groups, such as the retries and the dead-letter topic of a queue. store.ts
- * defines promotions.
- */
+/** Copies the configs of groups, such as the retries and the dead-letter topic of a queue. */
 import { crc32 } from 'node:zlib'
 import { batchApi } from '@naru/client/internal'
 import { validateGroupConfig } from '@naru/model'

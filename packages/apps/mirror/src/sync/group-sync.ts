@@ -1,8 +1,7 @@
 /**
- * Copies the committed offsets of consumer groups and queues to the target, in each *pass* of the
- * periodic synchronization. The mirror remembers the offsets that it has written, and so can tell
- * them from progress that a group has made on the target, which it never undoes. store.ts defines
- * promotions and rollbacks.
+ * Copies the committed offsets of consumer groups and queues to the target, once in each pass. The
+ * mirror remembers the offsets that it has written, and so can tell them from progress that a group
+ * has made on the target, which it never undoes.
  */
 import { formatPartition, NaruError } from '@naru/client'
 import { batchApi } from '@naru/client/internal'

@@ -1,7 +1,4 @@
-/**
- * Copies ACLs and quotas. Each function returns warnings about what it cannot copy. A *promotion*
- * ends the mirroring of a topic, and makes its copy writable.
- */
+/** Copies ACLs and quotas. Each function returns warnings about what it cannot copy. */
 import { mapConcurrently } from '@naru/async'
 import {
   type Acl,

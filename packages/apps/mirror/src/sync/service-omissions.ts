@@ -1,7 +1,4 @@
-/**
- * Lists the connectors, SQL objects and schemas that only the source's services have. A *pass* is
- * one round of the periodic synchronization (sync/synchronizer.ts).
- */
+/** Lists the connectors, SQL objects and schemas that only the source's services have. */
 import type { Client } from '@naru/client'
 import type { Comparison } from '../comparison/comparison.ts'
 import { type Result, required, settle } from '../comparison/result.ts'

@@ -1,7 +1,6 @@
 /**
- * Applies the merges of ACLs, quotas and group configs, until a mirror's first promotion. A
- * *promotion* ends the mirroring of a topic, and makes its copy writable. settings-merge.ts
- * computes the merges.
+ * Applies the merges of ACLs, quotas and group configs, until a mirror's first promotion.
+ * settings-merge.ts computes the merges.
  */
 import { hasPromoted, type Mirror } from '../mirror.ts'
 import { type Merge, mergeSettings, type Settings } from './settings-merge.ts'

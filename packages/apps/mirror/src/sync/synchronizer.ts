@@ -1,7 +1,7 @@
 /**
- * The periodic synchronization of a mirror. Each round, called a *pass*, compares the two clusters,
- * and updates the topics, settings and group offsets of the target. Records are copied separately,
- * by copy/copier.ts.
+ * The periodic synchronization of a mirror. Each pass compares the two clusters, and updates the
+ * topics, settings and group offsets of the target. Records are copied separately, by
+ * copy/copier.ts.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { sleep } from '@naru/base'

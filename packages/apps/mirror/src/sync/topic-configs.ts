@@ -1,8 +1,4 @@
-/**
- * Decides which topic configs a mirror copies. A *prefixed* copy has another name than its source,
- * and is written by an ordinary producer. A *pass* is one round of the periodic synchronization
- * (sync/synchronizer.ts).
- */
+/** Decides which topic configs a mirror copies. */
 import type { Client, TopicConfigEntry } from '@naru/client'
 import {
   listOf,

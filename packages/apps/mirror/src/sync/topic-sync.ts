@@ -1,7 +1,6 @@
 /**
- * Creates a mirror's target topics, and updates their partitions, configs and log starts. A stored
- * *link* pairs each source topic with its copy, by topic id. definition.ts explains the modes.
- * store.ts defines promotions and reversals.
+ * Creates a mirror's target topics, and updates their partitions, configs and log starts.
+ * definition.ts explains the modes.
  */
 import { asError, batchApi } from '@naru/client/internal'
 import { mirrorStateConfig, zeroTopicId } from '@naru/model'
