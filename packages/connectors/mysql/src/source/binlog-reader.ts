@@ -3,21 +3,21 @@
  *
  * The binlog lists committed transactions. Each has a `gtid` event that identifies it, `tableMap`
  * events that describe its tables, `rows` events, and a commit. DDL appears as SQL text. The reader
- * tracks its place in a *cursor*, which the caller stores as the connector's offset whenever the
+ * tracks its place in a cursor, which the caller stores as the connector's offset whenever the
  * reader yields a batch. Two kinds of changes have no row events:
  *
- * - DDL can change all rows at once. The table then gets a new *version*, a number that its records
- *   carry to the sinks. The reader yields first, so that the version is stored before it is used.
+ * - DDL can change all rows at once. The table then gets a new version. The reader yields first, so
+ *   that the version is stored before it is used.
  * - The action of a foreign key, such as ON DELETE CASCADE, changes child rows. `Cascades` works
- *   out those changes. If it cannot, the action is *missed*, and the child table is read again.
+ *   out those changes. If it cannot, the action is missed, and the child table is read again.
  *
  * Invariant: whenever the reader yields, it has handed over the records of all changes that the
  * cursor has passed. Otherwise a restart from the stored offset would skip the buffered records.
  *
  * For example, a transaction inserts 1,000 rows, and the reader yields after 300. The offset has
  * the position before the transaction, its id, and the count 300. After a crash, the server sends
- * the whole transaction again. The cursor is *repeating* for 300 rows, which `cursor.admit`
- * rejects, and the records continue with row 301.
+ * the whole transaction again. The cursor is repeating for 300 rows, which `cursor.admit` rejects,
+ * and the records continue with row 301.
  */
 import { assert } from '@naru/base'
 import { type ConnectRecord, DataError } from '@naru/connect-api'

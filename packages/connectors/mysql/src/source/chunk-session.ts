@@ -1,6 +1,6 @@
 /**
- * Reads tables in *chunks* for incremental snapshots, while the binlog keeps streaming. Two
- * *watermarks* order each chunk among the log's events. Before the read, queries must see every
+ * Reads tables in chunks for incremental snapshots, while the binlog keeps streaming. Two
+ * watermarks order each chunk among the log's events. Before the read, queries must see every
  * change that the log has delivered. After it, the log must deliver all that the query saw. They
  * use GTIDs if possible, or else rows in the signal table, or else locking reads.
  */

@@ -1,10 +1,8 @@
 /**
- * Turns the DDL statements in the binlog into new table *versions*, which tell sinks that a table
- * was truncated, replaced or altered (docs/internals/TABLE-VERSIONS.md). DDL can change values
- * without row events, and the source must then send the table again. To tell whether it did, the
- * columns' earlier types are stored as the table's *facts*. A *shape* is its columns and key. A
- * table is *set aside* when a problem stops its copying, while the other tables continue
- * (docs/reference/connectors/table-states.md).
+ * Turns the DDL statements in the binlog into new table versions, which tell sinks that a table was
+ * truncated, replaced or altered (docs/internals/TABLE-VERSIONS.md). DDL can change values without
+ * row events, and the source must then send the table again. To tell whether it did, the columns'
+ * earlier types are stored as the table's *facts*.
  */
 import type { TableShape, TableUpdate, TableVersions } from '@naru/relational'
 import { type Alteration, keepsValues, type StoredType } from './alterations.ts'

@@ -34,7 +34,7 @@ export const postgresSink = defineSink({
     },
   },
   validate: (config) => validateSink(config, settingsOf),
-  // A *copy* is a table that must equal its source table, so a missed record would leave it wrong.
+  // A copy must equal its source table, so a missed record would leave it wrong.
   requiresAllRecords: (config) => policyOf(config).keepsCopies,
   openTables: async (context) =>
     sinkCopies(context.config, await openCopyDatabase(context, settingsOf(context.config))),

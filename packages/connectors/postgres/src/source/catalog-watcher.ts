@@ -2,10 +2,10 @@
  * Detects the DDL that PostgreSQL's replication log does not show, by polling the system catalog.
  *
  * A statement can rewrite a column, attach a partition or swap two tables without logging a single
- * row. The source therefore stores *facts* about each table, such as its object id (OID), columns
- * and data files. The watcher compares them with a *reading*, the facts that the catalog has now. A
- * difference can give the table a new version, and make the source *reload* all its rows. But the
- * catalog shows the present, while the source may still be reading older changes from the log.
+ * row. The source therefore stores facts about each table. The watcher compares them with a
+ * *reading*, the facts that the catalog has now. A difference can give the table a new version, and
+ * make the source reload all its rows. But the catalog shows the present, while the source may
+ * still be reading older changes from the log.
  *
  * Invariant: a reading is applied only once the source has reached the log position (LSN) at which
  * it was taken, and only if the table still reads the same. The reading then describes the table at

@@ -2,10 +2,10 @@
  * Turns the messages of PostgreSQL's logical replication (pgoutput) into change records.
  *
  * The server sends each committed transaction as `begin`, its changes, and `commit`. A `relation`
- * message describes a table before its first change. The reader tracks its place in a *cursor*,
- * which the caller stores as the connector's offset whenever the reader yields. After a restart
- * inside a transaction, the cursor is *repeating* until it has passed the delivered changes. DDL
- * gives a table a new *version*, which the reader has stored, by yielding, before a record uses it.
+ * message describes a table before its first change. The reader tracks its place in a cursor, which
+ * the caller stores as the connector's offset whenever the reader yields. After a restart inside a
+ * transaction, the cursor is repeating until it has passed the delivered changes. DDL gives a table
+ * a new version, which the reader has stored, by yielding, before a record uses it.
  *
  * The log does not always have what a copy of the table needs. It omits large (TOAST) values that
  * an update has not changed, although a row that moves to a new key needs them. And with a

@@ -47,10 +47,9 @@ const maxTrackedXids = 10_000
 const lockNotAvailable = '55P03'
 
 /**
- * Reads tables in *chunks* for incremental snapshots, while the log keeps streaming. Before a read,
+ * Reads tables in chunks for incremental snapshots, while the log keeps streaming. Before a read,
  * the transactions that the log has delivered must be visible, which their xids tell. After it, the
- * log must reach the LSN of the read, its *watermark*. Neither check writes to a table. An LSN (log
- * sequence number) is a position in PostgreSQL's write-ahead log.
+ * log must reach the LSN of the read. Neither check writes to a table.
  */
 export class PostgresChunkSession implements ChunkSession<string> {
   readonly comparesRows = true

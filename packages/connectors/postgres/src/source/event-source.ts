@@ -13,10 +13,7 @@ export const eventSourceSchema = sourceSchema('postgresql', {
   origin_lsn: optionalInt64,
 })
 
-/**
- * The `source` block of a transaction's events, with the table and the LSN still to be set. An LSN
- * (log sequence number) is a position in PostgreSQL's write-ahead log.
- */
+/** The `source` block of a transaction's events, with the table and the LSN still to be set. */
 export function eventSource(
   config: SourceConfig,
   micros: bigint,

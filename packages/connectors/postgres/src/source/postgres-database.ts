@@ -66,10 +66,7 @@ interface Slot {
   readonly isFailover: boolean | undefined
 }
 
-/**
- * A position is `{ lsn }`: the transactions that committed before the LSN have been read. An LSN
- * (log sequence number) is a position in PostgreSQL's write-ahead log.
- */
+/** A position is `{ lsn }`: the transactions that committed before the LSN have been read. */
 export class PostgresDatabase implements ChangeSource<string> {
   readonly #context: SourceContext
   readonly #client: Client

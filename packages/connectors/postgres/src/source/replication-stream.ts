@@ -59,8 +59,7 @@ export class ReplicationStream {
 
   /**
    * Lets the server discard the transactions that committed before `lsn`. It must be exact: the
-   * next commit record can start at `lsn` itself. An LSN (log sequence number) is a position in
-   * PostgreSQL's write-ahead log.
+   * next commit record can start at `lsn` itself.
    */
   acknowledge(lsn: bigint): void {
     if (lsn > this.#acknowledged) this.#acknowledged = lsn

@@ -1,6 +1,6 @@
 /**
  * Detects DDL that has changed a table's rows. PostgreSQL's logical log has no DDL, and no events
- * for the rows that it converts, attaches or drops. The source therefore stores *facts* about each
+ * for the rows that it converts, attaches or drops. The source therefore stores facts about each
  * table from the catalog, and compares them with later readings (catalog-watcher.ts). A catalog
  * row's `xmin` is the transaction that last wrote it, and so reveals a change even if the row's
  * values are the same. A cheap *digest* of the catalog tells when to read the facts again.

@@ -14,10 +14,7 @@ import type { SourceContext } from './source-config.ts'
 import { readFacts } from './table-facts.ts'
 import { type ListedTable, qualifiedName, quoteTable, type TableName } from './table-list.ts'
 
-/**
- * Describes the captured tables, on a connection whose transaction shows them as of `lsn`. An LSN
- * (log sequence number) is a position in PostgreSQL's write-ahead log.
- */
+/** Describes the captured tables, on a connection whose transaction shows them as of `lsn`. */
 export async function snapshotTables(
   context: SourceContext,
   client: pg.Client,

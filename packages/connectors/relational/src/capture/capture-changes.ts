@@ -1,8 +1,8 @@
 /**
  * The main loop of the PostgreSQL and MySQL change data capture sources. A task takes a snapshot of
  * the existing rows if necessary, and then streams the database's change log. A *gap* means that
- * the server can no longer supply the log from the stored position. table-version.ts explains
- * versions and loads, and table-health.ts how a failing table is set aside.
+ * the server can no longer supply the log from the stored position. table-health.ts explains how a
+ * failing table is set aside.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type {

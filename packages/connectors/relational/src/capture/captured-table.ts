@@ -1,7 +1,7 @@
 /**
  * Builds Debezium's change events from the rows of one table. `Raw` is a value as the database's
  * driver delivers it. Every event has a header with the table's version (table-version.ts). The
- * table's *shape* summarizes its columns and key, so that a schema change can be detected.
+ * table's shape lets the source detect a schema change.
  */
 import {
   type ConnectHeader,

@@ -2,9 +2,9 @@
  * Keeps one bad row or table from stopping a source, and reports the state of each table.
  *
  * All tables share one log, so the source cannot wait at an event that it is unable to send. It
- * omits the event, reports the table as *set aside*, and stores an *omission* in its offset. From
- * time to time it reads the rows at fault again. Once they can be sent, it *reloads* (sends again)
- * the whole table, which makes up for the omitted events. See docs/internals/TABLE-STATES.md.
+ * omits the event, reports the table as set aside, and stores an *omission* in its offset. From
+ * time to time it reads the rows at fault again. Once they can be sent, it reloads the whole table,
+ * which makes up for the omitted events. See docs/internals/TABLE-STATES.md.
  */
 import type {
   ConnectError,

@@ -1,8 +1,7 @@
 /**
  * Helps sinks to set a failing table aside while the others continue. The Connect worker does not
  * parse table versions (table-version.ts), so a sink gives it a *revision*: a record's table,
- * version and baseline. The *baseline* is the last version from which the records alone rebuild the
- * whole table. See docs/internals/TABLE-STATES.md.
+ * version and baseline. See docs/internals/TABLE-STATES.md.
  */
 import {
   ConnectError,

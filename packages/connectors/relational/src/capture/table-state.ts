@@ -2,10 +2,10 @@
  * Decides what a source connector must do when a table changes as a whole, as by DDL or TRUNCATE.
  *
  * A table's events are spread over partitions, so no single event can announce such a change in
- * order. Instead, every event carries the table's *version*, along with the versions at which the
+ * order. Instead, every event carries the table's version, along with the versions at which the
  * table was last cleared, rewritten and so on (see `Versions`). If rows have changed without
- * events, the source also begins a *load*, or reload, in which it sends every row again. A version
- * is the time in milliseconds, or the previous version plus one if that is higher.
+ * events, the source also begins a load. A version is the time in milliseconds, or the previous
+ * version plus one if that is higher.
  *
  * Invariant: the other numbers change only together with a higher version. Sinks look at them only
  * when the version rises, so they would miss any other change.

@@ -2,11 +2,11 @@
  * The header `__naru.table`, which orders the changes that concern a whole table.
  *
  * A topic orders only the events of one key, but a TRUNCATE or ALTER TABLE affects every key. The
- * source therefore gives each such change a rising *version*, and puts the current numbers into
- * every record. A sink applies the change at the first record of the new version, and recognizes
- * the older records that other partitions deliver afterwards. If rows have changed without events,
- * the source sends the whole table again. That is a *load* (or *reload*), and is identified by the
- * version at which it begins. See docs/internals/TABLE-VERSIONS.md.
+ * source therefore gives each such change a rising version, and puts the current numbers into every
+ * record. A sink applies the change at the first record of the new version, and recognizes the
+ * older records that other partitions deliver afterwards. If rows have changed without events, the
+ * source sends the whole table again. That load is identified by the version at which it begins.
+ * See docs/internals/TABLE-VERSIONS.md.
  */
 import { type ConnectHeader, DataError } from '@naru/connect-api'
 

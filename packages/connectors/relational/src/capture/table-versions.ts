@@ -1,13 +1,9 @@
 /**
  * Keeps the state of each table that a source task captures, and stores it in the source offsets.
  *
- * A state (table-state.ts) has the table's version numbers (table-version.ts), its *shape*, which
- * is its columns and key, and the rows that are *due* to be read and sent again: all of them for a
- * reload, or one to announce a new version. A table is *undescribed* while no record has shown its
- * present columns. The *reader* is the database-specific code that follows the change log.
- *
- * A table is *set aside* when a problem stops its copying, while the other tables continue
- * (docs/reference/connectors/table-states.md).
+ * A state (table-state.ts) has the table's version numbers (table-version.ts), its shape, and the
+ * rows that are due. A table is *undescribed* while no record has shown its present columns. The
+ * *reader* is the database-specific code that follows the change log.
  */
 import { isDeepStrictEqual } from 'node:util'
 import {

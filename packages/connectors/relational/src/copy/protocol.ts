@@ -1,11 +1,10 @@
 /**
- * Decides what a record's table version means for a *copy*, the table that a SQL or Iceberg sink
- * keeps equal to a source table. capture/table-version.ts defines the version numbers.
+ * Decides what a record's table version means for the copy of a SQL or Iceberg sink.
+ * capture/table-version.ts defines the version numbers.
  *
- * In a *load*, the source sends all rows again. The copy is not emptied first, because its readers
- * would see a partial table. Instead, the sink remembers which rows it has *seen* in the load, and
- * may *sweep* (delete) the others at the end. For examples, see
- * docs/internals/decisions/0020-load-before-deleting.md.
+ * The copy is not emptied before a load, because its readers would see a partial table. Instead,
+ * the sink remembers which rows it has *seen* in the load, and may sweep the others at the end. For
+ * examples, see docs/internals/decisions/0020-load-before-deleting.md.
  */
 import { lacksRows, noVersions, type Versions } from '../capture/table-version.ts'
 

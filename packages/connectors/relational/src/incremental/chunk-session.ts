@@ -1,8 +1,8 @@
 /**
- * What an incremental snapshot needs from a database. Such a snapshot reads a table in *chunks* of
- * consecutive keys while the change log keeps streaming (incremental-snapshots.ts). A query and the
- * log can each be ahead of the other, so two checks, the low and the high *watermark*, surround
- * each read. These are unrelated to Kafka's high watermark.
+ * What an incremental snapshot needs from a database. Such a snapshot reads a table in chunks while
+ * the change log keeps streaming (incremental-snapshots.ts). A query and the log can each be ahead
+ * of the other, so two checks, the low and the high *watermark*, surround each read. These are
+ * unrelated to Kafka's high watermark.
  */
 import type { CapturedTable, Row } from '../capture/captured-table.ts'
 import type { EventSource } from '../capture/envelope.ts'

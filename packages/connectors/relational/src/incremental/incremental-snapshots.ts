@@ -1,6 +1,6 @@
 /**
- * Reads tables in *chunks* of consecutive keys while the change log keeps streaming. A user
- * requests that with a *signal* (signals.ts), and the source itself starts a *reload* (reload.ts).
+ * Reads tables in chunks while the change log keeps streaming. A user requests that with a *signal*
+ * (signals.ts), and the source itself starts a reload (reload.ts).
  *
  * A row that was read must never overwrite a newer change from the log. A chunk is therefore read
  * only when queries see every change that the log has delivered. It is then held until the log has

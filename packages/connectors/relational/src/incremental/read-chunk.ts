@@ -1,4 +1,4 @@
-/** Queries one *chunk* of an incremental snapshot: the next rows of a table in key order. */
+/** Queries the next chunk of an incremental snapshot. */
 import { isDeepStrictEqual } from 'node:util'
 import { DataError } from '@naru/connect-api'
 import type { Row } from '../capture/captured-table.ts'

@@ -1,10 +1,8 @@
 /**
  * Tracks the rows that a source must send again after a table-wide change
- * (capture/table-version.ts). Either `all` rows are *due*, because they have changed without
- * events, or just `one`, whose header announces the new version to sinks even if the table is idle.
- * The progress is stored in the table's state, so a restart continues where it stopped. A table is
- * *set aside* when a problem stops its copying, while the other tables continue
- * (docs/reference/connectors/table-states.md).
+ * (capture/table-version.ts). Either `all` rows are due, because they have changed without events,
+ * or just `one`, whose header announces the new version to sinks even if the table is idle. The
+ * progress is stored in the table's state, so a restart continues where it stopped.
  */
 import { ConnectError, type ConnectRecord, RetriableError } from '@naru/connect-api'
 import type { CaptureContext } from '../capture/capture-config.ts'

@@ -1,8 +1,8 @@
 /**
- * Plans and runs the ALTER TABLE that gives a *copy* (the sink's table) the columns and primary key
- * that its source table now has. The input is a *transition* to a new table version
- * (copy-state.ts). If the sink may not or cannot safely run the statement, it reports the statement
- * for the table's *owner*, the person who administers the target database.
+ * Plans and runs the ALTER TABLE that gives a copy the columns and primary key that its source
+ * table now has. The input is a transition to a new table version (copy-state.ts). If the sink may
+ * not or cannot safely run the statement, it reports the statement for the table's *owner*, the
+ * person who administers the target database.
  */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import { columnOf, rebuildHint, retireHint, type Transition } from './copy-state.ts'

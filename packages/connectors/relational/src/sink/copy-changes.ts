@@ -1,7 +1,6 @@
 /**
- * Applies truncations, schema changes and loads to a *copy*, the table that a SQL sink keeps equal
- * to a source table. The caller holds the copy's exclusive lock. load-table.ts explains loads,
- * marks, drafts and sweeps, and state-table.ts the stored states.
+ * Applies truncations, schema changes and loads to the copy of a SQL sink. The caller holds the
+ * copy's exclusive lock. state-table.ts explains the stored states.
  *
  * MySQL cannot run DDL within a transaction. A change therefore has two steps: `transit` stores a
  * state that names the DDL as *pending*, and `recover` runs it. After a crash in between, the next

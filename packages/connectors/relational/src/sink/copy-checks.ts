@@ -1,6 +1,6 @@
 /**
- * Rejects setups in which a sink would silently damage a *copy*, the table that it keeps equal to a
- * source table. The database itself would report no error in any of these cases.
+ * Rejects setups in which a sink would silently damage a copy. The database itself would report no
+ * error in any of these cases.
  */
 import { hash } from 'node:crypto'
 import { ConnectError } from '@naru/connect-api'

@@ -1,12 +1,11 @@
 /**
- * Decides how a sink's *copy*, a SQL table, follows the DDL and truncations of its source table.
+ * Decides how the copy of a SQL sink follows the DDL and truncations of its source table.
  *
- * Each record carries the *version* of its source table, which rises with every table-wide change.
- * Partitions are read at different speeds, so a sink receives old and new versions in any order. It
- * therefore stores a *state* with the copy: the highest version applied, and the key and columns at
- * that version. For each record, the sink asks `isReady`. If not, `transition` plans the change of
- * the table. Then `admit` decides what to write. What a version means for the rows, including a
- * *load*, in which the source sends all rows again, is decided in `copy/protocol.ts`.
+ * Each record carries the version of its source table. Partitions are read at different speeds, so
+ * a sink receives old and new versions in any order. It therefore stores a *state* with the copy:
+ * the highest version applied, and the key and columns at that version. For each record, the sink
+ * asks `isReady`. If not, `transition` plans the change of the table. Then `admit` decides what to
+ * write. What a version means for the rows, including a load, is decided in `copy/protocol.ts`.
  *
  * Invariant: a transition makes the copy ready for the record that caused it. A table-wide change
  * is therefore applied once, however many tasks see it, and however often the record is retried.

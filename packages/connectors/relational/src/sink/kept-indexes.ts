@@ -1,5 +1,5 @@
 /**
- * Keeps the indexes that a user has added to a *copy*, the table of a SQL sink.
+ * Keeps the indexes that a user has added to the copy of a SQL sink.
  *
  * Events cannot tell a renamed column from a dropped and an added one, so the sink drops the old
  * column, and its indexes go with it. The sink therefore reads the indexes before such a change,

@@ -1,9 +1,8 @@
 /**
- * The auxiliary table of a *load*, in which a source sends all rows of a table again. Readers of
- * the sink's table (the *copy*) must not see it half filled, so this table holds one of:
- * - *Marks*: the keys that the load has written to the copy. At the end, a *sweep* deletes the
- *   other rows of the copy.
- * - A *draft*: whole rows with new columns or a new key, which the copy takes over at the end.
+ * The auxiliary table of a load. Readers of the copy must not see it half filled, so this table
+ * holds one of:
+ * - Marks, by which the sweep at the end finds the rows to keep.
+ * - A draft, if the load brings new columns or a new key.
  *
  * The caller holds the copy's lock, and repeats an operation that a crash has interrupted. See
  * docs/internals/decisions/0020-load-before-deleting.md.

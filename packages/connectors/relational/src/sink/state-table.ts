@@ -1,8 +1,8 @@
 /**
  * The table `naru_table_versions`, in which a SQL sink stores the table version and columns that it
- * has applied to each *copy* (target table). There is one state for each topic and source table
- * that writes to the copy (copy-state.ts). The states are in the target database, so that they
- * commit together with the rows. load-table.ts explains loads, marks and drafts.
+ * has applied to each copy. There is one state for each topic and source table that writes to the
+ * copy (copy-state.ts). The states are in the target database, so that they commit together with
+ * the rows.
  */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import { withLoadVersions } from '../copy/protocol.ts'

@@ -1,7 +1,6 @@
 /**
  * Validates the column definitions that the sink reads from its state table, and uses in DDL for a
- * *copy* (a destination table). Whoever can write the state table must not be able to run SQL as
- * the sink's user.
+ * copy. Whoever can write the state table must not be able to run SQL as the sink's user.
  */
 import { ConnectError } from '@naru/connect-api'
 import type { ColumnDefinition, SinkDatabase } from './sink-database.ts'

@@ -1,11 +1,10 @@
 /**
- * Coordinates the tasks of a SQL sink that write to the same *copy* (target table).
+ * Coordinates the tasks of a SQL sink that write to the same copy.
  *
- * The first task to see a new table version (capture/table-version.ts) makes the *transition*: it
+ * The first task to see a new table version (capture/table-version.ts) makes the transition: it
  * truncates or alters the copy under an exclusive lock, and stores the new state. No task may then
  * write as if the old version still applied. Each task therefore *admits* (filters and adapts)
  * records by its cached states, and reads the states again under a shared lock in each transaction.
- * load-table.ts explains loads, marks, drafts and sweeps.
  */
 
 import { hash } from 'node:crypto'

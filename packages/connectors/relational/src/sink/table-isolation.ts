@@ -2,7 +2,7 @@
  * Keeps one failing table from stopping a sink that maintains copies of a database's tables.
  *
  * If a batch fails permanently, its records are written again partition by partition, to find the
- * record at fault. That record's table is *set aside*: the worker pauses the partition there and
+ * record at fault. That record's table is set aside: the worker pauses the partition there and
  * retries it later, while the other partitions continue. A table that another session has locked
  * *waits* in the same way. See docs/internals/TABLE-STATES.md.
  */

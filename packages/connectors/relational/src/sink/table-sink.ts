@@ -1,9 +1,9 @@
 /**
  * The task of the PostgreSQL and MySQL sinks, which turns records into SQL statements.
  *
- * A *copy* is a target table that follows a source table, including its truncations and schema
- * changes (table-copies.ts). While the source sends a table again (a *load*, see load-table.ts), a
- * change may also need an *echo*: a write or delete of only its key in a second table.
+ * table-copies.ts makes a copy follow the truncations and schema changes of its source table.
+ * During a load (load-table.ts), a change may also need an *echo*: a write or delete of only its
+ * key in a second table.
  */
 import {
   ConnectError,

@@ -1,8 +1,8 @@
 /**
  * Reads a source's tables for `naru connect verify`, which compares them with a sink's copies
  * (docs/internals/VERIFICATION.md). The reads use their own connection and short transactions, and
- * yield the records that a snapshot would. Each table also has two made-up *samples*, a read and an
- * update of one row, which show where transforms route it and which fields vary between events.
+ * yield the records that a snapshot would. Each table also has two samples, a read and an update of
+ * one row, which show where transforms route it and which fields vary between events.
  */
 import {
   abortable,

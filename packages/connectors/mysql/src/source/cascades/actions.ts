@@ -1,7 +1,7 @@
 /**
- * Computes what a foreign key's *action* (CASCADE or SET NULL) does to the child rows of deleted
- * and updated rows, because the binlog omits those changes (see cascades.ts). If the rows are
- * unknown, *effects* tell which tables may have changed.
+ * Computes what a foreign key's action does to the child rows of deleted and updated rows, because
+ * the binlog omits those changes (see cascades.ts). If the rows are unknown, *effects* tell which
+ * tables may have changed.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { ForeignKey, LinkedTable } from './foreign-keys.ts'

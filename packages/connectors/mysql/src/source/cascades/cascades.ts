@@ -1,11 +1,9 @@
 /**
- * Reconstructs the row changes of foreign key *actions*, such as ON DELETE CASCADE. InnoDB does not
+ * Reconstructs the row changes of foreign key actions, such as ON DELETE CASCADE. InnoDB does not
  * write those to the binlog, so consumers would keep the deleted child rows.
  *
- * The *links* are the relevant foreign keys (foreign-keys.ts). When a parent row changes, its
- * children are looked up in a *read view*, which shows the tables as of the log's position
- * (read-views.ts). If that is impossible, the action is *missed*, and the affected tables are later
- * *reloaded*: sent again in full (missed-actions.ts).
+ * When a parent row changes, its children are looked up in a read view (read-views.ts). If that is
+ * impossible, the action is missed, and the affected tables are later reloaded (missed-actions.ts).
  */
 import type { SourcePosition } from '@naru/connect-api'
 import type { LogState } from '@naru/relational'

@@ -1,7 +1,6 @@
 /**
- * Reads the *links*: the graph of the foreign keys whose CASCADE or SET NULL actions can change a
- * captured table, directly or through other tables. The binlog omits those changes, so cascades.ts
- * reconstructs them.
+ * Reads the graph of the links, whose actions reach a captured table directly or through other
+ * tables. The binlog omits those changes, so cascades.ts reconstructs them.
  */
 import type { Logger } from '@naru/connect-api'
 import type { CapturedTable } from '@naru/relational'

@@ -9,8 +9,8 @@ type Damage = 'removed' | 'incomplete'
 
 /**
  * The tables that a cascading foreign key may have changed in ways that the source could not
- * reconstruct (see cascades.ts). Each is later *reloaded*, that is, sent again in full, once for
- * all its missed changes. Until then it is listed in the source offset, to survive a restart.
+ * reconstruct (see cascades.ts). Each is later reloaded, once for all its missed changes. Until
+ * then it is listed in the source offset, to survive a restart.
  */
 export class MissedActions {
   readonly #context: SourceContext

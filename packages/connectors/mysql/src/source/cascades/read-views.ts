@@ -2,10 +2,9 @@
  * Shows the tables as they were at the binlog's position. By the time the source reads a delete,
  * the child rows that it cascaded to are gone, and MySQL cannot query the past.
  *
- * The source therefore keeps a *read view* open: a consistent-snapshot transaction that began
- * before the log's position. `recent` adds the rows that the log has changed since. New views are
- * opened regularly, and each takes over once the log has reached it, which bounds both `recent` and
- * the server's undo log. A view's *generation* is its serial number.
+ * The source therefore keeps a read view open. `recent` adds the rows that the log has changed
+ * since. New views are opened regularly, and each takes over once the log has reached it, which
+ * bounds both `recent` and the server's undo log.
  */
 import type { Session } from '../../connection.ts'
 import { selectRows } from '../chunk-session.ts'

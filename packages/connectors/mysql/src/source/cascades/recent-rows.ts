@@ -1,7 +1,7 @@
 /**
  * Caches the latest state of the child rows that the binlog has recently changed, indexed by their
  * foreign keys. These rows override the older database snapshot in which cascades are looked up
- * (read-views.ts). A row's *generation* is the number of the newest such snapshot when it changed.
+ * (read-views.ts). Each row notes the generation of the newest read view at the time of its change.
  */
 import { copyBytes } from '@naru/connect-api/internal'
 import type { ForeignKey, LinkedTable } from './foreign-keys.ts'
