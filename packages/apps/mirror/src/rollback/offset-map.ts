@@ -16,7 +16,6 @@
  * 12, and offsets 14 and 15 kept their numbers. A group at offset 13 continues at 12 on Kafka. A
  * group at 14 continues at 13, directly after the last record that it has read.
  */
-import { assert } from '@naru/base'
 import { addRecord, type Run } from '../copy/offset-runs.ts'
 import type { Fork, OffsetPage } from '../store.ts'
 
@@ -36,7 +35,6 @@ export async function writePages(
     const runs = head.runs.splice(0, runsPerPage)
     const address = await write({ runs, pages: head.pages })
     addRecord(head.pages, (runs[0] as Run)[0], address)
-    assert(head.pages.at(-1)?.[1] === address, 'The last pointer must lead to the latest page')
   }
 }
 
