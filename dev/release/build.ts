@@ -4,10 +4,11 @@ import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { buildUi } from '../../packages/apps/console/src/assets/ui-build.ts'
 import { bundleLibrary } from './bundle.ts'
+import { bundleCommand } from './command-bundle.ts'
 import { moveEntryPoint, withKafkajsLayout } from './kafkajs-layout.ts'
 import { directoryOf, type LinkedTarball, Linker } from './linker.ts'
 import { manifestOf } from './manifest.ts'
-import { isConnector, kafkajs, planTarballs, type Tarball } from './tarballs.ts'
+import { cli, isConnector, kafkajs, planTarballs, type Tarball } from './tarballs.ts'
 import { publicSubpaths, readWorkspaces, root, unscoped, type Workspace } from './workspaces.ts'
 
 export interface BuiltPackage extends Tarball {
@@ -37,7 +38,9 @@ export async function buildPackages(
     if (tarball.name === kafkajs) moveEntryPoint(modules)
     // All packages are linked, because the internal exports of one are what the others import.
     if (names.length > 0 && !names.includes(tarball.name)) continue
-    const files = tarball.isLibrary ? await bundleLibrary(tarball, linked, compiled) : modules.files
+    let { files } = modules
+    if (tarball.isLibrary) files = await bundleLibrary(tarball, linked, compiled)
+    else if (tarball.name === cli) files = await bundleCommand(tarball, modules, compiled)
     const built = { ...tarball, directory: join(staging, unscoped(tarball.name)) }
     await writePackage(built, { ...modules, files }, tarballs)
     packages.push(built)

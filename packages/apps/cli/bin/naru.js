@@ -32,12 +32,12 @@ if (!isCheckout) {
     console.error(`✗ naru requires Node.js 24.4 or later, got ${process.versions.node}`)
     process.exit(1)
   }
+  // Package managers install the command as node_modules/@naru/cli, as deep as a checkout has it.
+  if (existsSync(join(root, 'node_modules', '@naru'))) enableCompileCache()
   // The release build rewrites the extension.
   await import('../src/main.ts')
 } else if (isSupportedNode) {
-  // Worker threads find the cache only through the environment.
-  process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node')
-  module.enableCompileCache()
+  enableCompileCache()
   const { registerCheckoutLoader } = await import('../src/checkout-loader.ts')
   registerCheckoutLoader(new URL('../../..', import.meta.url).href)
   await import('../src/main.ts')
@@ -52,4 +52,14 @@ if (!isCheckout) {
     process.removeAllListeners(signal)
     process.kill(process.pid, signal)
   })
+}
+
+/**
+ * The cache holds code, so it lies with the installed code, and not in Node's default directory
+ * under /tmp, which any user can create. Where it cannot be written, Node runs without it.
+ */
+function enableCompileCache() {
+  // Worker threads find the cache only through the environment.
+  process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node')
+  module.enableCompileCache()
 }
