@@ -1,14 +1,12 @@
 import { existsSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import {
-  loadSync,
-  type MessageTypeDefinition,
-  type MethodDefinition,
-  type PackageDefinition,
-} from '@grpc/proto-loader'
+import type { MessageTypeDefinition, MethodDefinition, PackageDefinition } from '@grpc/proto-loader'
 import type * as google from './generated/google.ts'
 import { type Services, serviceFiles } from './generated/services.ts'
 import type { RequestOf, ResponseOf, ServiceName } from './service-types.ts'
+
+type ProtoLoader = typeof import('@grpc/proto-loader')
 
 const packaged = new URL('../proto', import.meta.url)
 
@@ -29,8 +27,12 @@ function load(file: string): PackageDefinition {
 }
 
 function parse(file: string): PackageDefinition {
-  if (existsSync(`${protoDirectory}/${file}`)) return loadSync(file, options)
-  throw new Error(`gRPC needs ${file}, which a bundle lacks: mark the @naru packages as external`)
+  if (!existsSync(`${protoDirectory}/${file}`)) {
+    throw new Error(`gRPC needs ${file}, which a bundle lacks: mark the @naru packages as external`)
+  }
+  // Loaded here, because a single broker imports this package, but may never parse a file.
+  const loader: ProtoLoader = createRequire(import.meta.url)('@grpc/proto-loader')
+  return loader.loadSync(file, options)
 }
 
 /** Returns everything that the file of a service defines or imports, by fully qualified name. */
