@@ -134,12 +134,14 @@ export function assertLevelsSupported(
   throw new SessionError(unsupported, naruLevelOf(image) < baselineLevel ? upgradeHint : undefined)
 }
 
-function quorumSettings({ quorum, internal, peerAddresses }: BrokerConfig): QuorumSettings {
+function quorumSettings(config: BrokerConfig): QuorumSettings {
+  const { quorum, internal, peerAddresses } = config
   const { voters, bootstrapServers, electionTimeoutMs } = quorum
   return {
     voters: new Map(voters.map(({ nodeId, host, port }) => [nodeId, { host, port }])),
     bootstrapServers,
     electionTimeoutMs,
+    awaitsSurvivors: config.get('naru.quorum.await.survivors'),
     listen: internal && { host: bindHost(internal.listen.host), port: internal.listen.port },
     advertised: internal?.advertised ?? { host: 'localhost', port: 0 },
     peerAddresses,

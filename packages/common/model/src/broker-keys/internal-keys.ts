@@ -19,6 +19,15 @@ export const internalKeys = [
       'Overrides the advertised addresses of other brokers, as id@host:port. Intended for tests with proxies and for unusual network topologies.',
   },
   {
+    name: 'naru.quorum.await.survivors',
+    type: 'boolean',
+    effect: 'supported',
+    default: 'true',
+    isInternal: true,
+    documentation:
+      'Whether empty voters wait half a second before they form a new cluster, so that a node with the metadata of an earlier quorum can contact them. Disable it only if every node is in `controller.quorum.voters`, as in a test cluster.',
+  },
+  {
     name: 'naru.default.listeners',
     ...list,
     default: '',

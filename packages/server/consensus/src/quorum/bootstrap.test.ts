@@ -11,7 +11,11 @@ const info = vi.fn()
 const logger = { ...silentLogger, info }
 
 /** Starts one of three empty voters. Another peer shows its log after `contactMs`. */
-async function votersAfterStart(nodeId: number, contactMs = Number.POSITIVE_INFINITY) {
+async function votersAfterStart(
+  nodeId: number,
+  contactMs = Number.POSITIVE_INFINITY,
+  settings: { awaitsSurvivors?: boolean } = {},
+) {
   const clock = new SimulatedClock()
   const disk = new MemoryDisk()
   const storage = maybeBootstrap(new MemoryRaftStorage(disk), {
@@ -24,6 +28,7 @@ async function votersAfterStart(nodeId: number, contactMs = Number.POSITIVE_INFI
       listen: address,
       advertised: address,
       peerAddresses: new Map(),
+      ...settings,
     },
     openStorage: async () => new MemoryRaftStorage(disk),
     handshake: async (id) => ({ nodeId: id, directoryId: 'd', isEmpty: true }) as PeerHandshake,
@@ -45,6 +50,12 @@ it('empty voters leave the controller of a recovered quorum time to contact them
   expect(info).toHaveBeenLastCalledWith('quorum-joining', {
     message: expect.stringContaining('lost their disks'),
   })
+})
+
+it('voters that expect no survivor bootstrap at once, unless a peer has shown a log', async () => {
+  const settings = { awaitsSurvivors: false }
+  expect(await votersAfterStart(1, 1, settings)).toEqual(['1/d', '2/d', '3/d'])
+  expect(await votersAfterStart(1, 0, settings)).toEqual([])
 })
 
 it('a node with only bootstrap servers logs how to form a new cluster', async () => {

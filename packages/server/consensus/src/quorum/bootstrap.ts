@@ -67,13 +67,15 @@ async function initialVoters(
   options: BootstrapOptions,
 ): Promise<readonly ReplicaKey[] | undefined> {
   const { nodeId, self, quorum, findCluster, clock, logger } = options
-  const { voters, bootstrapServers } = quorum
+  const { voters, bootstrapServers, awaitsSurvivors = true } = quorum
   if (voters.size === 0 && bootstrapServers.length === 0) return [self]
   if (voters.size === 0) logger.info('quorum-joining', { message: joinMessages.noVoters })
   if (!voters.has(nodeId) || Math.min(...voters.keys()) !== nodeId) return undefined
   const others = [...voters.keys()].filter((id) => id !== nodeId)
-  // Gives a survivor that is not among the configured voters time to make contact.
-  const earliestMs = clock.monotonic() + (others.length > 0 ? 3 * contactIntervalMs : 0)
+  // Gives a survivor that is not among the configured voters time to make contact. A survivor that
+  // is among them needs none, because every voter must report an empty log.
+  const delayMs = awaitsSurvivors && others.length > 0 ? 3 * contactIntervalMs : 0
+  const earliestMs = clock.monotonic() + delayMs
   for (let lastLoggedMs = Number.NEGATIVE_INFINITY; ; ) {
     const responses = await Promise.all(others.map((id) => probeVoter(options, id)))
     const reachable = responses.filter((handshake) => handshake !== undefined)

@@ -15,6 +15,11 @@ export interface QuorumSettings {
   /** `controller.quorum.bootstrap.servers`: where to look for an existing quorum. */
   readonly bootstrapServers: readonly Address[]
   readonly electionTimeoutMs: number
+  /**
+   * `naru.quorum.await.survivors`: whether a node that is not among `voters` may hold a metadata
+   * log, so that forming a new cluster has to wait for its contact. Default: true.
+   */
+  readonly awaitsSurvivors?: boolean
   /** The internal listener. Undefined for a single broker. */
   readonly listen: Address | undefined
   /** The address advertised to peers. Port 0 means the bound port. */
