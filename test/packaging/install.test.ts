@@ -327,6 +327,25 @@ describe('a project with the required tarballs', () => {
     },
   )
 
+  it('passes the Jest example of docs/guides/TEST-CLUSTERS.md', async () => {
+    const guide = fs.readFileSync(join(root, 'docs/guides/TEST-CLUSTERS.md'), 'utf8')
+    project.write('guide.cjs', /With Jest[\s\S]*?```js\n([\s\S]*?)```/.exec(guide)?.[1] ?? '')
+    expect(await project.run('env', toolchain.jest('node24', 'guide.cjs'))).toContain('1 passed')
+  })
+
+  it('lets Jest exit if a cluster starts after its hook has timed out', async () => {
+    project.copy('unclosed.cjs')
+    const output = await project.run('env', toolchain.jest('node24', 'unclosed.cjs'), { status: 1 })
+    expect(output).toContain('Exceeded timeout of 1 ms for a hook')
+    const cluster = JSON.parse(fs.readFileSync(join(project.path, 'unclosed.json'), 'utf8'))
+    await expect.poll(() => fs.existsSync(cluster.directory), { timeout: 60_000 }).toBe(false)
+  })
+
+  it('keeps a compile cache for its command', async () => {
+    await project.run('env', ['-u', 'NODE_COMPILE_CACHE', 'node_modules/.bin/naru', 'version'])
+    expect(fs.readdirSync(join(project.path, 'node_modules/.cache/node'))).not.toEqual([])
+  })
+
   it.each([
     { module: 'nodenext', files: ['main.ts', 'types.ts', 'types.cts'] },
     { module: 'preserve', moduleResolution: 'bundler', files: ['types.ts'] },

@@ -3,6 +3,7 @@ import {
   Failure,
   launchTemporaryCluster,
   maxBrokers,
+  maxVoters,
   type TemporaryBroker,
   type TemporaryService,
 } from '@naru/launcher'
@@ -84,10 +85,13 @@ const managedConfigs = new Set([
 const maxTimerMs = 2 ** 31 - 1
 
 /**
- * Starts broker processes on free loopback ports and waits until all are ready. The caller must
- * close the cluster. If a broker exits or times out, rejects with the end of its log and leaves
- * nothing behind. Rejects with a `RangeError` for an option that is out of range, or a config that
- * the cluster assigns itself, such as `listeners`.
+ * Starts broker processes on free loopback ports and waits until all are ready. If a broker exits
+ * or times out, rejects with the end of its log and leaves nothing behind. Rejects with a
+ * `RangeError` for an option that is out of range, or a config that the cluster assigns itself,
+ * such as `listeners`.
+ *
+ * A cluster keeps this process alive only while one of its operations is pending. If the process
+ * exits without closing it, the brokers shut down, and the directory is deleted afterwards.
  *
  * @example
  * ```ts
@@ -105,8 +109,13 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const cluster = await launchTemporaryCluster({
     executable: executableOf('@naru/cli', import.meta.url),
     brokers: count,
-    settingsOf: (nodeId) => toSettings(typeof config === 'function' ? config(nodeId) : config),
+    settingsOf: (nodeId) =>
+      toSettings({
+        ...quickStartConfig(count),
+        ...(typeof config === 'function' ? config(nodeId) : config),
+      }),
     startupTimeoutMs,
+    allowsExit: true,
   }).catch(rethrowWithLog)
   const { bootstrap, brokers, directory, control, services } = cluster
   let closed: PromiseLike<void> | undefined
@@ -151,6 +160,16 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     startService,
     close,
     [Symbol.asyncDispose]: close,
+  }
+}
+
+/** Skips work at the first start that a test cluster does not need. Durability is unaffected. */
+function quickStartConfig(brokers: number): BrokerConfig {
+  return {
+    // A broker fills three journal files with zeros, by default 48 MiB. It adds more under load.
+    'naru.journal.file.bytes': 1 << 20,
+    // If every broker is a voter, no other node can hold the metadata of an earlier quorum.
+    'naru.quorum.await.survivors': brokers > maxVoters,
   }
 }
 

@@ -26,6 +26,11 @@ export interface LaunchOptions {
   readonly reaperPipe?: Writable
   /** A starting server is killed after this much time without progress. Unlimited by default. */
   readonly startupTimeoutMs?: number
+  /**
+   * Lets this process exit while the server is ready, which ends the server too. A server that
+   * starts or is being ended still keeps it alive, because someone may be waiting for that.
+   */
+  readonly allowsExit?: boolean | undefined
 }
 
 export interface ProcessExit {
@@ -83,6 +88,7 @@ export class ForkedServer<Ready, Identity = object> {
       child.on('message', (message) => {
         if ((message as { event?: string }).event !== 'ready') return
         this.isReady = true
+        if (options.allowsExit && !this.isEnding) for (const handle of this.#handles) handle.unref()
         resolve({ ...(message as Ready), pid: child.pid as number })
       })
     })
@@ -102,12 +108,12 @@ export class ForkedServer<Ready, Identity = object> {
 
   /** A server shuts down when the IPC channel to its launcher closes. */
   stop(): void {
-    this.isEnding = true
+    this.#beginEnding()
     if (this.#process.connected) this.#process.disconnect()
   }
 
   kill(): void {
-    this.isEnding = true
+    this.#beginEnding()
     this.signal('SIGKILL')
   }
 
@@ -123,6 +129,19 @@ export class ForkedServer<Ready, Identity = object> {
   /** If the server has exited, the message is dropped and the socket is closed. */
   protected send(message: object, socket?: Socket): void {
     this.#process.send(message, socket, (error) => error && socket?.destroy())
+  }
+
+  /** Everything of the server that can keep the event loop alive. */
+  get #handles(): { ref(): void; unref(): void }[] {
+    const child = this.#process
+    const pipes = [child.stdout, child.stderr] as (Socket | null)[]
+    const openPipes = pipes.filter((pipe) => !pipe?.destroyed)
+    return [child, child.channel, ...openPipes].filter((handle) => handle != null)
+  }
+
+  #beginEnding(): void {
+    this.isEnding = true
+    for (const handle of this.#handles) handle.ref()
   }
 
   async #killUnlessReady(timeoutMs: number): Promise<void> {

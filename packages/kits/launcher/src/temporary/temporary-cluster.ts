@@ -25,6 +25,8 @@ export interface TemporaryClusterOptions {
   /** Returns a broker's config overrides, as `key=value`. */
   readonly settingsOf?: (nodeId: number, ports: Ports) => readonly string[]
   readonly startupTimeoutMs?: number
+  /** Lets this process exit without disposing of the cluster, which then ends by itself. */
+  readonly allowsExit?: boolean
   /** Enables TLS, SASL and ACLs. */
   readonly isSecure?: boolean
 }
@@ -57,6 +59,7 @@ export async function launchTemporaryCluster({
   spareIds = [],
   settingsOf = () => [],
   startupTimeoutMs = 60_000,
+  allowsExit,
   isSecure = false,
 }: TemporaryClusterOptions): Promise<TemporaryCluster> {
   assertBrokerPlatform()
@@ -80,6 +83,7 @@ export async function launchTemporaryCluster({
     env: isolatedEnv(),
     reaperPipe,
     startupTimeoutMs,
+    allowsExit,
     spareIds,
   })
   stack.defer(async () => {
@@ -99,7 +103,7 @@ export async function launchTemporaryCluster({
   })
   const bootstrap = brokers.map(({ kafka }) => kafka).join(',')
   const env = { ...isolatedEnv(), NARU_PROFILE: '', NARU_COMMAND_CONFIG: security?.commandConfig }
-  const launch = { executable, node, env, reaperPipe, startupTimeoutMs }
+  const launch = { executable, node, env, reaperPipe, startupTimeoutMs, allowsExit }
   const services = stack.use(new TemporaryServices(bootstrap, directory, launch))
   return Object.assign(stack.move(), { bootstrap, brokers, directory, control, services, security })
 }
