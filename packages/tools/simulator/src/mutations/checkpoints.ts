@@ -9,7 +9,7 @@ const checkpoint = source('checkpoints/checkpoint')
 const checkpointedLog = source('checkpoints/checkpointed-log')
 const checksumTree = source('checkpoints/checksum-tree')
 const residentState = source('runtime/resident-state')
-const detectedBy = source('checkpoints/checkpoint.test')
+const detectedBy = source('checkpoints/checkpoint.slow.test')
 
 export const transactionCheckpointMutations: readonly Mutation[] = [
   {

@@ -8,8 +8,8 @@ const metadata = 'packages/core/metadata/src/restore'
 const tiering = 'packages/server/tiering/src'
 const historyTests = `${metadata}/history.test.ts`
 const bucketTests = `${tiering}/cluster-bucket.test.ts`
-const leaderTests = `${tiering}/leader/leader-remote-log.test.ts`
-const takeoverTests = `${tiering}/restore/held-cluster.test.ts`
+const leaderTests = `${tiering}/leader/leader-remote-log.slow.test.ts`
+const takeoverTests = `${tiering}/restore/held-cluster.slow.test.ts`
 
 export const historyMutations: readonly Mutation[] = [
   {
@@ -85,7 +85,7 @@ export const historyMutations: readonly Mutation[] = [
     file: `${tiering}/marker.ts`,
     from: 'own, probed.version',
     to: 'own, found.version',
-    detectedBy: `${tiering}/restore/cluster-restorer.test.ts`,
+    detectedBy: `${tiering}/restore/cluster-restorer.slow.test.ts`,
   },
   {
     rule: 'H2: the marker names a history',

@@ -363,14 +363,14 @@ const lossRules: readonly Mutation[] = [
     file: replicas('repair/intact-batches'),
     from: 'leaderEpoch === replica.epochOf(offset)',
     to: 'true',
-    detectedBy: 'packages/server/replicas/src/repair/replica-repairs.test.ts',
+    detectedBy: 'packages/server/replicas/src/repair/replica-repairs.slow.test.ts',
   },
   {
     rule: 'repair: a compacted log adopts no records from a peer that has compacted less',
     file: replicas('repair/range-repair'),
     from: 'state.cleanOffset >= target && ',
     to: '',
-    detectedBy: 'packages/server/replicas/src/repair/replica-repairs.test.ts',
+    detectedBy: 'packages/server/replicas/src/repair/replica-repairs.slow.test.ts',
   },
 ]
 
