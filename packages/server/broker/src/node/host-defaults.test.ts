@@ -33,6 +33,16 @@ it("selects Kafka's data below the top of a volume, so that the startup rejects 
   expect(selectLogDir([root, '/naru-no-such-data'], [root])).toBe(`${root}/kafka-logs-0f3a`)
 })
 
+it('selects its own data in a volume that was mounted at another path before', () => {
+  const root = mkdtempSync(`${tmpdir()}/naru-volumes-`)
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  for (const directory of ['old', 'old/shard1']) {
+    mkdirSync(`${root}/${directory}`)
+    writeFileSync(`${root}/${directory}/meta.properties`, '')
+  }
+  expect(selectLogDir([`${root}/data`, '/naru-no-such-data'], [root])).toBe(`${root}/old`)
+})
+
 it('rejects a volume at a candidate unless a directory of the broker is on it', async () => {
   const check = async (text: string, ...mounts: string[]) => {
     const settings = parseProperties(`naru.log.dir.candidates=/a/data,/b,/data\n${text}`, 'test')

@@ -41,10 +41,11 @@ export function missingLogDirs(root: string): ConfigError {
 const scratchMounts = ['/', '/tmp']
 
 /**
- * Finds Kafka's data below the top of a volume. The images of wurstmeister and Debezium keep it in
- * a directory that is named after the container or the node.
+ * Finds data below the top of a volume. The images of wurstmeister and Debezium keep Kafka's in a
+ * directory that is named after the container or the node. Naru's own lies there if the volume was
+ * mounted elsewhere before, as at /bitnami instead of /bitnami/kafka.
  */
-const nestedKafkaData = '{*,*/*}/recovery-point-offset-checkpoint'
+const nestedData = '{*,*/*}/{meta.properties,recovery-point-offset-checkpoint}'
 
 /**
  * Resolves `naru.log.dir.candidates`. Existing data wins over an empty volume, so that mounting a
@@ -60,7 +61,9 @@ export function selectLogDir(
     const volume = volumeOf(path, mountPoints)
     if (volume === undefined) continue
     // The last candidate is Naru's own, where no other broker is expected.
-    const [file] = path === candidates.at(-1) ? [] : globSync(nestedKafkaData, { cwd: volume })
+    const files = path === candidates.at(-1) ? [] : globSync(nestedData, { cwd: volume })
+    // The directories of further shards lie below that of the first.
+    const [file] = files.sort((a, b) => dirname(a).length - dirname(b).length)
     return file === undefined ? path : join(volume, dirname(file))
   }
   return candidates.at(-1) as string
