@@ -33,12 +33,12 @@ RUN node dev/image.ts /target "$(cat /target/cpu)" /images
 # The programs that health checks and start scripts use. Node's symbols only serve debuggers.
 FROM node:24-bookworm-slim AS dev-system
 RUN apt-get update && apt-get install -y --no-install-recommends \
-      binutils curl net-tools netcat-openbsd procps \
+      binutils ca-certificates curl net-tools netcat-openbsd procps \
  && strip /usr/local/bin/node
 COPY deploy/copy-system /usr/local/bin/
 COPY --from=build /images/dev /opt/naru
 RUN copy-system /system /etc/passwd /etc/group /etc/os-release $(find /lib/terminfo -type f) \
-      /usr/bin/awk /usr/bin/getent /usr/bin/nc /usr/bin/which \
+      /etc/ssl/certs/ca-certificates.crt /usr/bin/awk /usr/bin/getent /usr/bin/nc /usr/bin/which \
       $(dpkg --listfiles bash coreutils curl diffutils findutils grep gzip hostname net-tools \
           procps sed tar | grep -E '^(/usr)?/s?bin/')
 

@@ -166,7 +166,8 @@ describe.skipIf(reason !== undefined)('the development image', () => {
     const script = `set -e
       hostname -i | awk '{ print $1 }' | xargs getent hosts
       ps ax | grep ps; netstat -tln; which nc curl; find /etc/naru | tar -czf /tmp/t -T -
-      naru version; naru sql start`
+      touch /run/a /var/log/a /var/tmp/a; test -s /etc/ssl/certs/ca-certificates.crt
+      naru version; naru completion bash || test $? = 2; naru sql start`
     await expect(run('docker', ['run', '--rm', image, 'sh', '-c', script])).rejects.toThrow(
       'not part of the development image',
     )
