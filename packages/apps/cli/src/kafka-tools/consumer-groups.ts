@@ -132,7 +132,13 @@ function resetOffsets(args: Arguments): Action {
     console.error('WARN: No action will be performed as the --execute option is missing.')
   }
   return async (client, groupIds) => {
-    for (const { topic } of topics ?? []) await requireTopic(client, topic, 'reset offsets')
+    for (const { topic, partitions = [] } of topics ?? []) {
+      const count = (await requireTopic(client, topic, 'reset offsets')).partitions.length
+      // The client would wait for such a partition to be created.
+      const missing = partitions.find(({ partition }) => partition >= count)?.partition
+      if (missing !== undefined)
+        throw new Error(`A partition of ${topic} must be < ${count}, got ${missing}`)
+    }
     const rows: unknown[][] = []
     await forEachGroup(groupIds, async (groupId) => {
       const { state = 'Empty' } = (await findGroup(client, groupId)) ?? {}

@@ -7,6 +7,7 @@ const ago = (ms: number) => ({ timestamp: BigInt(nowMs - ms) })
 
 it.each([
   ['to-offset', '-5', 0n],
+  ['to-offset', '+9223372036854775807', 2n ** 63n - 1n],
   ['to-datetime', '2026-01-31T12:00:00.000', ago(0)],
   ['to-datetime', '2026-01-31T12:00:00.000+02', ago(7_200_000)],
   ['to-datetime', '2026-01-31T12:00:00-00:30', ago(-1_800_000)],
@@ -30,6 +31,7 @@ it.each([
   ['by-duration', 'P1DT'],
   ['by-duration', 'P1M'],
   ['shift-by', '1.5'],
+  ['to-offset', '9223372036854775808'],
 ] as const)('rejects --%s %s', (option, value) => {
   expect(() => parseScenario(option, value, nowMs)).toThrow(`--${option} must be`)
 })
@@ -49,6 +51,6 @@ it('shifts within the log, and only a committed offset', async () => {
 
 it('parses a topic with and without partitions', () => {
   expect(parseTopic('orders')).toEqual({ topic: 'orders' })
-  expect(parseTopic('orders:0,2').partitions).toEqual([{ partition: 0 }, { partition: 2 }])
+  expect(parseTopic('orders:0,2,0').partitions).toEqual([{ partition: 0 }, { partition: 2 }])
   expect(() => parseTopic('orders:')).toThrow('--topic must be')
 })

@@ -1,7 +1,6 @@
 /** The scenarios of `kafka-consumer-groups --reset-offsets` (KIP-122). Pure. */
-import { clamp } from '@naru/base'
+import { clamp, max } from '@naru/base'
 import { formatPartition, type OffsetReset, type Position, type TopicSelection } from '@naru/client'
-import { parseInteger } from './tool-arguments.ts'
 
 export const scenarioOptions = {
   'to-earliest': 'flag',
@@ -28,7 +27,7 @@ export function parseScenario(
       return moveTo('latest')
     case 'to-offset':
       // A negative position would count from the end.
-      return moveTo(BigInt(Math.max(parseInteger('--to-offset', value), 0)))
+      return moveTo(max(parseOffset('--to-offset', value), 0n))
     case 'to-datetime':
       return moveToTime(parseDateTime(value))
     case 'by-duration':
@@ -37,7 +36,7 @@ export function parseScenario(
       return async (plan) =>
         (await plan('latest')).map((reset) => ({ ...reset, after: reset.before ?? reset.after }))
     case 'shift-by':
-      return shiftBy(BigInt(parseInteger('--shift-by', value)))
+      return shiftBy(parseOffset('--shift-by', value))
   }
 }
 
@@ -46,7 +45,14 @@ export function parseTopic(text: string): TopicSelection {
   const [, topic, numbers] = /^([^:]+)(?::(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ?? []
   if (topic === undefined) throw new Error(`--topic must be TOPIC or TOPIC:0,1,2, got ${text}`)
   if (numbers === undefined) return { topic }
-  return { topic, partitions: numbers.split(',').map((entry) => ({ partition: Number(entry) })) }
+  const distinct = new Set(numbers.split(',').map(Number))
+  return { topic, partitions: Array.from(distinct, (partition) => ({ partition })) }
+}
+
+function parseOffset(option: string, text: string): bigint {
+  const value = /^[+-]?\d{1,19}$/.test(text) ? BigInt(text) : undefined
+  if (value !== undefined && value === BigInt.asIntN(64, value)) return value
+  throw new Error(`${option} must be a 64-bit integer, got ${text}`)
 }
 
 function moveTo(position: Position): Scenario {
