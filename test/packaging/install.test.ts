@@ -1,5 +1,6 @@
 // Builds the packages once, and installs the tarballs in empty projects outside the repository, as
 // docs/guides/INSTALL.md describes. Third-party dependencies come from npm's cache or the registry.
+import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, delimiter, dirname, join, relative } from 'node:path'
@@ -434,8 +435,19 @@ describe('the application directory of the image', () => {
   })
 
   it.runIf(process.platform === 'linux')('fits into 300 MB with Node and its libraries', () => {
-    // The build adds a compile cache of 10 MB, and 7 MB of shared libraries.
-    expect(sizeOf(image) + fs.statSync(process.execPath).size + 17e6).toBeLessThan(300e6)
+    const application = fs.realpathSync(image.path)
+    const addons = fs.globSync(join(application, 'node_modules/**/*.node'))
+    const { stdout } = spawnSync('ldd', [process.execPath, ...addons], { encoding: 'utf8' })
+    const libraries = [...new Set(stdout.match(/\/\S+(?= \(0x)/g))].filter(
+      (path) => !path.startsWith(`${application}/`),
+    )
+    const names = libraries.map((path) => basename(path))
+    expect(names).toContain('libc.so.6')
+    expect(entries().filter((entry) => entry.isFile() && names.includes(entry.name))).toEqual([])
+    const bytes = [process.execPath, ...libraries].map((path) => fs.statSync(path).size)
+    // The build adds a compile cache.
+    const cacheBytes = 10e6
+    expect(bytes.reduce((sum, size) => sum + size, cacheBytes + sizeOf(image))).toBeLessThan(300e6)
   })
 
   it('loads every module, and starts a broker', async () => {
