@@ -156,6 +156,15 @@ it('restarts, serves reads and deletes topics on a disk that another process fil
   expect(await broker.stop()).toBe(0)
 }, 120_000)
 
+it('names a read-only disk as the reason why it cannot start', async (context) => {
+  using disk = SmallDisk.mount(1)
+  if (disk === undefined) return context.skip('mounting is not permitted')
+  disk.fail()
+  await expect(BrokerProcess.start([`log.dirs=${disk.path}`])).rejects.toThrow(
+    `Cannot lock ${disk.path}: EROFS`,
+  )
+})
+
 it('max.connections can be lowered at runtime, but not to 0', async () => {
   await using broker = await BrokerProcess.start()
   await using admin = new WireClient(broker.bootstrap)

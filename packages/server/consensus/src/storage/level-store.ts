@@ -1,4 +1,4 @@
-import { chmod, rm } from 'node:fs/promises'
+import { access, chmod, constants, rm } from 'node:fs/promises'
 import { type FileSystem, FileSystemError } from '@naru/base'
 import { Level } from 'level'
 import { MetadataStoreError } from '../errors.ts'
@@ -74,9 +74,11 @@ export async function lockDirectory(directory: string): Promise<AsyncDisposable>
   const path = `${directory}/.lock`
   // The store is empty, and LevelDB replaces one that has no `CURRENT`.
   const discard = () => rm(`${path}/CURRENT`, { force: true })
-  const level = await openOrRepair(() => openLevel(path), discard).catch((error: Error) => {
+  const level = await openOrRepair(() => openLevel(path), discard).catch(async (error: Error) => {
     if (error instanceof MetadataStoreError) throw error
-    const code = (error.cause as { code?: string } | undefined)?.code ?? 'EIO'
+    // On a read-only file system, Node's recursive `mkdir` reports ENOENT and LevelDB has no errno.
+    const denial = await access(directory, constants.W_OK).catch((denied: Error) => denied)
+    const code = ((denial ?? error.cause) as { code?: string } | undefined)?.code ?? 'EIO'
     throw new FileSystemError(code, 'lock', directory, error)
   })
   return { [Symbol.asyncDispose]: () => level.close() }
