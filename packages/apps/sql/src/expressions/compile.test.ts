@@ -105,6 +105,8 @@ describe('an expression', () => {
     ["ABS('a')", 'NO_MATCHING_SIGNATURE'],
     ['TRANSFORM(ARRAY[1], (a, b) => a)', 'NO_MATCHING_SIGNATURE'],
     ["CAST('2024' AS DATE) = 'soon'", 'INVALID_VALUE'],
+    ["'a' SIMILAR TO '[[^a]%'", 'INVALID_ARGUMENT'],
+    ["'a' SIMILAR TO '[[.a.]]'", 'INVALID_ARGUMENT'],
     [
       `${'TRANSFORM('.repeat(40)}ARRAY[1]${', x => STRUCT(a := x, b := x))'.repeat(40)}`,
       'LIMIT_EXCEEDED',

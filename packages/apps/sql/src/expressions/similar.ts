@@ -36,6 +36,7 @@ export function translateSimilar(pattern: string, escapeCharacter = '\\'): strin
     for (let next = take(']'); next !== ']' || members === ''; next = take(']')) {
       if (next === escapeCharacter) members += escaped()
       else if (next === '[' && characters[position] === ':') members += namedClass()
+      else if (next === '[') throw nestedList(pattern)
       else members += next === '-' ? next : literal(next)
     }
     return `[${negation}${members}]`
@@ -56,6 +57,13 @@ export function translateSimilar(pattern: string, escapeCharacter = '\\'): strin
   }
   return source
 }
+
+/**
+ * PostgreSQL reads `[.a.]` and `[=a=]` in a list as `a`. After any other `[` in a list, it takes
+ * the following wildcards literally.
+ */
+const nestedList = (pattern: string) =>
+  new EvaluationError(`In a list of SIMILAR TO, [ must be escaped, got '${pattern}'`)
 
 /** Stands for the character itself, both within a list and outside of one. */
 const literal = (character: string) => `\\x{${character.codePointAt(0)?.toString(16)}}`
