@@ -285,22 +285,25 @@ it('a source sets aside a table with a row that it cannot send, also across a re
   await expectSetAside(source.name)
 })
 
-it("a source sets aside a table with a row that fits its topic but not the producer's buffer", async () => {
+it.each([
+  ["the producer's buffer", 'zstd', 17_000_000],
+  ['a topic that does not exist yet', 'none', 1_200_000],
+])('a source names the setting with which a large row fits %s', async (_, codec, bytes) => {
   await using copy = await startSource(
     'Postgres',
     'CREATE TABLE good (id int PRIMARY KEY); CREATE TABLE pages (id int PRIMARY KEY, body text)',
-    { 'producer.override.compression.type': 'zstd' },
+    { 'producer.override.compression.type': codec },
   )
   const { source } = copy
   await copy.startSink()
   await source.sql(
-    "INSERT INTO pages VALUES (1, repeat('x', 17000000)); INSERT INTO good VALUES (1)",
+    `INSERT INTO pages VALUES (1, repeat('x', ${bytes})); INSERT INTO good VALUES (1)`,
   )
   await expectSetAside(source.name, 'pages')
   await copy.expectEqual('good')
 
   const { pages } = await setAsideIn(source.name)
-  const [, key = '', value] = /^Set (\S+)=(\d+)/.exec(pages.remedy) ?? []
+  const [, key = '', value] = /set (\S+)=(\d+)/i.exec(pages.remedy) ?? []
   await cluster.call(`PATCH /connectors/${source.name}/config`, { [key]: value })
   await copy.expectEqual('pages', 'id, md5(body) AS digest')
   await expectSetAside(source.name)

@@ -103,8 +103,9 @@ export class RecordChecks {
       if (rawBytes <= limit) continue
       const bytes = compress(compression, Buffer.concat(parts)).length + overheadBytes
       if (bytes <= limit) continue
+      const setting = `max.message.bytes=${2 * bytes}`
       return new DataError(`A record for ${topic} must be at most ${limit} bytes, got ${bytes}`, {
-        hint: `Run naru topic set ${topic} max.message.bytes=${2 * bytes}, or omit the column with column.exclude.list.`,
+        hint: `Run naru topic set ${topic} ${setting}, or set topic.creation.default.${setting} if the topic does not exist yet. Or omit the column with column.exclude.list.`,
       })
     }
     return undefined
