@@ -435,6 +435,7 @@ export interface TimelineEvent {
 export interface Timeline {
   readonly nowMs: number
   readonly tracks: readonly BrokerTrack[]
+  /** `nodeId` is -1 while there is none. */
   readonly controllers: readonly { readonly atMs: number; readonly nodeId: number }[]
   /** Newest first, as are `events`. */
   readonly failovers: readonly Failover[]

@@ -39,6 +39,16 @@ const recovery = [
 ]
 const exits = [{ nodeId: 1, atMs: 1000 }]
 
+it('ends the term of a controller at its exit, also if no election follows', () => {
+  const { controllers } = buildTimeline(state, failure, [...exits, { nodeId: 2, atMs: 2000 }])
+  expect(controllers).toEqual([
+    { atMs: 10, nodeId: 1 },
+    { atMs: 1000, nodeId: -1 },
+    { atMs: 1040, nodeId: 2 },
+    { atMs: 2000, nodeId: -1 },
+  ])
+})
+
 it('breaks a failover down from the exit of the process to the full ISR', () => {
   const [failover] = buildTimeline(state, [...failure, ...recovery], exits).failovers
   expect(failover).toMatchObject({

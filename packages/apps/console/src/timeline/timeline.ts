@@ -27,9 +27,6 @@ export function buildTimeline(
     topics.filter(({ name }) => isUserTopic(name)),
     timed,
   )
-  const controllers = timed.flatMap((event) =>
-    event.type === 'quorumLeaderElected' ? [{ atMs: event.timestampMs, nodeId: event.nodeId }] : [],
-  )
   const tracks = cluster.brokers.map((broker) => ({
     nodeId: broker.nodeId,
     phases: phasesOf(broker, timed, exits, planned),
@@ -37,7 +34,7 @@ export function buildTimeline(
   }))
   return {
     tracks,
-    controllers: controllers.length > 0 ? controllers : [{ atMs: 0, nodeId: cluster.controller }],
+    controllers: controllersOf(cluster.controller, timed, exits),
     failovers: failoversOf(timed, exits, tracks, planned),
     events: events
       .filter(isListed)
@@ -52,6 +49,22 @@ export function buildTimeline(
         isPlanned: planned.has(event),
       })),
   }
+}
+
+/** A term ends when its leader exits, because no election follows if that loses the quorum. */
+function controllersOf(
+  current: number,
+  events: readonly TimedEvent[],
+  exits: readonly BrokerExit[],
+): Timeline['controllers'] {
+  const elected = events.flatMap((event) =>
+    event.type === 'quorumLeaderElected' ? [{ atMs: event.timestampMs, nodeId: event.nodeId }] : [],
+  )
+  const terms = elected.length > 0 ? elected : [{ atMs: 0, nodeId: current }]
+  const vacancies = exits
+    .filter(({ atMs, nodeId }) => terms.findLast((term) => term.atMs <= atMs)?.nodeId === nodeId)
+    .map(({ atMs }) => ({ atMs, nodeId: -1 }))
+  return [...terms, ...vacancies].sort((a, b) => a.atMs - b.atMs)
 }
 
 /** An unclean election may have lost records, which matters in an internal topic too. */
