@@ -147,7 +147,7 @@ const table = {
   UNUSABLE_DIRECTORY: [
     'NARU-DIR-005',
     'A directory cannot be created, read or written',
-    'Use a writable directory on a healthy disk',
+    'Use a healthy disk, and let the user of the process write to the directory. In the default image that is user 10001: chown -R 10001 DIRECTORY',
   ],
   UNSUPPORTED_DIRECTORY: [
     'NARU-DIR-006',

@@ -112,7 +112,7 @@ const kafkaRemedies: Partial<Record<string, string>> = {
   INVALID_REPLICATION_FACTOR:
     '--replicas must not exceed the number of brokers; the shards of a host count as one',
   INVALID_TOPIC_EXCEPTION:
-    'Topic names consist of 1 to 249 letters, digits, dots, underscores and hyphens',
+    'Use another name: one that is not reserved or taken, of 1 to 249 letters, digits, dots, underscores and hyphens',
   INVALID_TIMESTAMP: 'Check for clock skew between this machine and the broker',
   MESSAGE_TOO_LARGE:
     'Raise max.message.bytes of the topic (naru topic set), or send smaller batches',

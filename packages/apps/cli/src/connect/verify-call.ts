@@ -16,8 +16,10 @@ export async function* streamVerification(
   body: object,
 ): AsyncGenerator<VerifyEvent> {
   const { base, fetch: send } = serviceConnection(endpoints.connect, options.url, options)
-  const rejection = (message: unknown) =>
-    new Failure('CONNECT_REJECTED', `Cannot verify ${sink}: ${message}`)
+  const rejection = (message: unknown, isKnown = true) =>
+    new Failure('CONNECT_REJECTED', `Cannot verify ${sink}: ${message}`, {
+      hint: isKnown ? `\`naru connect status ${sink}\` shows the state of the sink` : undefined,
+    })
   const silence = new AbortController()
   const expired = new DOMException(`no response within ${options.timeout} ms`, 'TimeoutError')
   const timer = setTimeout(() => silence.abort(expired), options.timeout)
@@ -28,8 +30,10 @@ export async function* streamVerification(
       body: JSON.stringify(body),
       signal: silence.signal,
     })
-    if (!response.ok)
-      throw rejection((await readResponse(response)).fields().message ?? response.statusText)
+    if (!response.ok) {
+      const { message = response.statusText } = (await readResponse(response)).fields()
+      throw rejection(message, response.status !== 404)
+    }
     for await (const lines of linesOf(response)) {
       timer.refresh()
       for (const event of lines.map((line) => JSON.parse(line) as VerifyEvent)) {
