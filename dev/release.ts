@@ -102,7 +102,8 @@ function buildImages(version: string, architectures: readonly string[], context:
       const tags = [`${tag}-${architecture}`, ...(architecture === own ? [tag] : [])]
       const build = ['buildx', 'build', '--load', '--platform', `linux/${architecture}`]
       const options = ['-f', 'deploy/Dockerfile', ...target, ...tags.flatMap((it) => ['-t', it])]
-      run('docker', [...build, ...options, '-'], context)
+      const label = ['--label', `org.opencontainers.image.version=${version}`]
+      run('docker', [...build, ...options, ...label, '-'], context)
       return tags
     }),
   )

@@ -8,6 +8,7 @@ import { bundleCommand } from './command-bundle.ts'
 import { moveEntryPoint, withKafkajsLayout } from './kafkajs-layout.ts'
 import { directoryOf, type LinkedTarball, Linker } from './linker.ts'
 import { manifestOf } from './manifest.ts'
+import { readReadme } from './readme.ts'
 import { cli, isConnector, kafkajs, planTarballs, type Tarball } from './tarballs.ts'
 import { publicSubpaths, readWorkspaces, root, unscoped, type Workspace } from './workspaces.ts'
 
@@ -117,19 +118,9 @@ async function writePackage(
     await copyAssets(workspace, target)
   }
   for (const file of Object.values(main?.bin ?? {})) fs.chmodSync(join(directory, file), 0o755)
-  const readme = main && readReadme(main)
+  const readme = main && readReadme(main.path)
   write(join(directory, 'README.md'), readme ?? internalReadme)
   writeJson(join(directory, 'package.json'), manifest)
-}
-
-/** A relative link would lead nowhere in a tarball, so it becomes a path in the repository. */
-function readReadme({ path }: Workspace): string {
-  return fs
-    .readFileSync(join(root, path, 'README.md'), 'utf8')
-    .replace(
-      /\[([^\]]+)\]\((?!\w+:|#)([^)#]+)[^)]*\)/g,
-      (_, text, target) => `${text} (\`${join(path, target)}\` in the repository)`,
-    )
 }
 
 async function copyAssets({ name }: Workspace, target: string): Promise<void> {

@@ -1,8 +1,9 @@
 /** Builds the Python library. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempDisposableSync } from 'node:fs'
+import { cpSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { readReadme } from './readme.ts'
 
 /**
  * Writes the source distribution and the wheel of `project` to `output`. The wheel is built from
@@ -13,5 +14,10 @@ export function buildPythonDistributions(project: string, output: string): void 
   const python = join(environment.path, 'bin', 'python')
   execFileSync('python3', ['-m', 'venv', environment.path])
   execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'build==1.3.0'], { stdio: 'pipe' })
-  execFileSync(python, ['-m', 'build', '--outdir', output, project], { stdio: 'pipe' })
+  const copy = join(environment.path, 'project')
+  for (const path of ['pyproject.toml', 'src']) {
+    cpSync(join(project, path), join(copy, path), { recursive: true })
+  }
+  writeFileSync(join(copy, 'README.md'), readReadme('clients/python'))
+  execFileSync(python, ['-m', 'build', '--outdir', output, copy], { stdio: 'pipe' })
 }
