@@ -49,6 +49,8 @@ export default defineConfig({
   head: [['link', { rel: 'icon', href: '/logo.svg' }]],
   markdown: {
     anchor: { slugify },
+    // A bare URL is a placeholder, such as http://host:port.
+    linkify: false,
     // Braces have no special meaning in plain Markdown. The API pages set anchors with `%{#id}`.
     attrs: { leftDelimiter: '%{' },
     preConfig: cacheHighlighting,
