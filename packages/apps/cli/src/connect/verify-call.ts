@@ -18,7 +18,7 @@ export async function* streamVerification(
   const { base, fetch: send } = serviceConnection(endpoints.connect, options.url, options)
   const rejection = (message: unknown, isKnown = true) =>
     new Failure('CONNECT_REJECTED', `Cannot verify ${sink}: ${message}`, {
-      hint: isKnown ? `\`naru connect status ${sink}\` shows the state of the sink` : undefined,
+      hint: isKnown ? `\`naru connect status ${sink}\` shows its state` : undefined,
     })
   const silence = new AbortController()
   const expired = new DOMException(`no response within ${options.timeout} ms`, 'TimeoutError')
