@@ -1,4 +1,5 @@
-import { serdes } from '@naru/client'
+import { setImmediate as tick } from 'node:timers/promises'
+import { type Serde, serdes } from '@naru/client'
 import { expect, it } from 'vitest'
 import { StreamsBuilder } from '../index.ts'
 import { TaskSimulator } from './task-simulator.ts'
@@ -54,4 +55,36 @@ it.each([1, 2, 3])('added partitions make no record late (seed %i)', async (seed
     await simulator.run()
   }
   expect(simulator.records('out').map(({ value }) => `${value}`)).toEqual(Array(20).fill('10'))
+})
+
+it('a run is not suspended while a restarted task waits for its serde', async () => {
+  const builder = new StreamsBuilder()
+  const json = serdes.json<number>()
+  const valueSerde: Serde<number> = {
+    serialize: json.serialize,
+    deserialize: async (data) => {
+      await tick()
+      return json.deserialize(data)
+    },
+  }
+  builder
+    .stream<string, number>('in', { valueSerde })
+    .process((context) => ({
+      // Each stall moves the clock to this timer, which is later than any idle timeout.
+      init: () => void context.schedule({ type: 'wallClock', intervalMs: 60_000 }, () => {}),
+      process: (record) => context.forward(record),
+    }))
+    .to('out', { valueSerde: json })
+  const topology = builder.build()
+  for (let seed = 1; seed <= 10; seed++) {
+    using simulator = new TaskSimulator(topology, { seed, partitions: 1, killRate: 0.2 })
+    simulator.produce(
+      Array.from({ length: 20 }, (_, index) => {
+        const data = Buffer.from(`${index}`)
+        return { topic: 'in', key: data, value: data, timestamp: index }
+      }),
+    )
+    await simulator.run(true)
+    expect(simulator.records('out'), `seed ${seed}`).toHaveLength(20)
+  }
 })

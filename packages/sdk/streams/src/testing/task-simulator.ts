@@ -203,13 +203,16 @@ export class TaskSimulator implements Disposable {
     const { idleWatermarkLagMs: lagMs, idleTimeoutMs = 1000 } = this.#options
     // A partition that a silent stream holds back never stops trying to catch up.
     const settleMs = (roundsToSettle + this.#plans.length) * Math.max(idleTimeoutMs, 100)
-    let last = { work: -1, at: this.#now }
+    let last = { work: -1, kills: 0, at: this.#now }
     for (let stalls = 0; ; ) {
       if ((await this.#runRandomly()) || (await this.#runFairly())) continue
       const tasks = this.#tasks.map(({ task }) => task)
-      // A kill counts as work, because the restarted task begins its idle timeouts again.
-      const work = tasks.reduce((sum, task) => sum + task.completedWork, this.kills.total)
-      if (work !== last.work) last = { work, at: this.#now }
+      // A kill counts as activity, because the restarted task begins its idle timeouts again. It is
+      // compared separately, because it also resets the task's `completedWork`. In a single sum,
+      // that loss could cancel the work since the last stall, and a busy run would seem settled.
+      const work = tasks.reduce((sum, task) => sum + task.completedWork, 0)
+      const kills = this.kills.total
+      if (work !== last.work || kills !== last.kills) last = { work, kills, at: this.#now }
       const blocked = this.#tasks.filter(({ bufferedRecords }) => bufferedRecords > 0)
       const isCatchingUp = this.#tasks.some((it) => this.#needsTime(it) && it.task.isCatchingUp)
       const isSettled = this.#now > last.at + settleMs
