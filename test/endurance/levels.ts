@@ -1,0 +1,56 @@
+/** Measures a broker, and decides whether its use of resources has levelled off. */
+import { execFile } from 'node:child_process'
+import { readdir } from 'node:fs/promises'
+import { promisify } from 'node:util'
+import { memory } from '../support/process-memory.ts'
+
+/** The growth that each measure may show from the second quarter of a run to the last. */
+const maxGrowth = { residentMb: 0.1, descriptors: 0.05, diskMb: 0.1, p50Ms: 0.25, p99Ms: 0.5 }
+
+export type Sample = Readonly<Record<keyof typeof maxGrowth, number>>
+
+export interface Level {
+  readonly measure: string
+  /** The median of the samples in each quarter of the run. */
+  readonly quarters: readonly number[]
+  readonly growth: number
+  readonly maxGrowth: number
+}
+
+/** `latenciesMs` are those of the writes since the previous sample. */
+export async function takeSample(
+  { pid, dataDirectory }: { pid: number; dataDirectory: string },
+  latenciesMs: readonly number[],
+): Promise<Sample> {
+  // `du` fails if a file is deleted while it runs, but still prints the total.
+  const du = promisify(execFile)('du', ['-sk', dataDirectory]).catch((error) => error)
+  return {
+    residentMb: (await memory(pid)).residentMb,
+    descriptors: (await readdir(`/proc/${pid}/fd`)).length,
+    diskMb: Number.parseInt((await du).stdout, 10) / 1024,
+    p50Ms: quantile(latenciesMs, 0.5),
+    p99Ms: quantile(latenciesMs, 0.99),
+  }
+}
+
+/** The first quarter is a warm-up, in which the logs fill up to their retention. */
+export function levelsOf(samples: readonly Sample[]): Level[] {
+  const boundary = (quarter: number) => Math.round((quarter * samples.length) / 4)
+  return (Object.keys(maxGrowth) as (keyof Sample)[]).map((measure) => {
+    const values = samples.map((sample) => sample[measure])
+    const median = (quarter: number) =>
+      quantile(values.slice(boundary(quarter), boundary(quarter + 1)), 0.5)
+    return {
+      measure,
+      quarters: [0, 1, 2, 3].map(median),
+      growth: median(3) / median(1) - 1,
+      maxGrowth: maxGrowth[measure],
+    }
+  })
+}
+
+/** Infinite without values, because a period in which no write completes is the slowest. */
+function quantile(values: readonly number[], fraction: number): number {
+  const sorted = values.toSorted((a, b) => a - b)
+  return sorted[Math.floor(fraction * sorted.length)] ?? Number.POSITIVE_INFINITY
+}
