@@ -26,6 +26,7 @@ export const components: Readonly<Record<string, Component>> = {
   deploy: { packages: [] },
   dev: { packages: ['kits/launcher', 'sdk/testing'] },
   docs: { packages: [] },
+  endurance: { packages: [] },
   // Includes the libraries in `clients/`.
   examples: { packages: [], setup: [examples, 'support/flink-ready.ts'] },
   faults: { packages: ['tools/fakes', 'tools/simulator'], setup: [python] },

@@ -15,6 +15,7 @@ export interface Level {
   readonly quarters: readonly number[]
   readonly growth: number
   readonly maxGrowth: number
+  readonly isLevel: boolean
 }
 
 /** `latenciesMs` are those of the writes since the previous sample. */
@@ -40,11 +41,13 @@ export function levelsOf(samples: readonly Sample[]): Level[] {
     const values = samples.map((sample) => sample[measure])
     const median = (quarter: number) =>
       quantile(values.slice(boundary(quarter), boundary(quarter + 1)), 0.5)
+    const growth = median(3) / median(1) - 1
     return {
       measure,
       quarters: [0, 1, 2, 3].map(median),
-      growth: median(3) / median(1) - 1,
+      growth,
       maxGrowth: maxGrowth[measure],
+      isLevel: growth <= maxGrowth[measure],
     }
   })
 }

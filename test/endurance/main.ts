@@ -61,10 +61,10 @@ if (options.durationMs < minLevellingMs) {
   log(`Levels are checked only in a run of at least ${minLevellingMs / 60_000} minutes`)
 } else {
   const percent = (fraction: number) => `${(100 * fraction).toFixed(1)}%`
-  for (const { measure, quarters, growth, maxGrowth } of levelsOf(samples)) {
+  for (const { measure, quarters, growth, maxGrowth, isLevel } of levelsOf(samples)) {
     const verdict = `${measure} grew by ${percent(growth)}; the limit is ${percent(maxGrowth)}`
     log(`${verdict}. Quarters: ${quarters.map((value) => value.toFixed(1)).join(', ')}`)
-    if (!(growth <= maxGrowth)) failures.push(verdict)
+    if (!isLevel) failures.push(verdict)
   }
 }
 for (const failure of failures) log(`FAILED ${failure}`)

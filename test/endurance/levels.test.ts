@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest'
+import { levelsOf } from './levels.ts'
+
+/** The measures that fail to level off, if `descriptors` is given for each of 100 samples. */
+function growing(descriptors: (index: number) => number): string[] {
+  const constants = { residentMb: 400, diskMb: 900, p50Ms: 10, p99Ms: 50 }
+  const samples = Array.from({ length: 100 }, (_, index) => ({
+    ...constants,
+    descriptors: descriptors(index),
+  }))
+  return levelsOf(samples).flatMap(({ measure, isLevel }) => (isLevel ? [] : measure))
+}
+
+it('growth during the warm-up, and brief spikes, are level', () => {
+  expect(growing((index) => 10 * Math.min(index, 25))).toEqual([])
+  expect(growing((index) => (index % 10 === 9 ? 5000 : 500))).toEqual([])
+})
+
+it('a slow leak is not level', () => {
+  expect(growing((index) => 500 + index)).toEqual(['descriptors'])
+})
+
+it('a run without samples is not level', () => {
+  expect(levelsOf([]).filter(({ isLevel }) => isLevel)).toEqual([])
+})
