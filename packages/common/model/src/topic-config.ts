@@ -89,7 +89,7 @@ const keys = [
     min: 0,
     effect: 'supported',
     documentation:
-      'Retention time of tombstones, counted from the first compaction that processes them.',
+      'Retention time of tombstones, counted from the first compaction that processes them. They are kept for longer while a replica is out of sync.',
   },
   {
     name: 'errors.deadletterqueue.group.enable',

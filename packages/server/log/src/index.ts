@@ -4,7 +4,6 @@ export type {
   CompactionLimits,
   CompactionRequest,
   Compactor,
-  MarkerExpiry,
   RewrittenSegment,
   SegmentFile,
 } from './compaction/compactor.ts'

@@ -47,7 +47,13 @@ export interface CompactionOptions {
 export interface CompactionJob
   extends Pick<
     CompactionRequest,
-    'limits' | 'seed' | 'producerBatchOffsets' | 'markerExpiry' | 'nowMs' | 'deleteRetentionMs'
+    | 'limits'
+    | 'seed'
+    | 'producerBatchOffsets'
+    | 'markerEpochs'
+    | 'isUnderReplicated'
+    | 'nowMs'
+    | 'deleteRetentionMs'
   > {
   /** Exclusive end of the stable records. Only segments entirely below it are compacted. */
   readonly endOffset: bigint

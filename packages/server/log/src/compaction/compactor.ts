@@ -25,14 +25,6 @@ export interface CompactionLimits {
   readonly maxBytesPerSecond: number
 }
 
-export interface MarkerExpiry {
-  /**
-   * Pairs of a producer id and its current epoch, if only a marker records that. Such markers are
-   * retained. A flat array is cheap to send to a worker, even with millions of producers.
-   */
-  readonly markerEpochs: BigInt64Array
-}
-
 export interface CompactionRequest {
   readonly limits: CompactionLimits
   /** Eight random bytes. */
@@ -47,8 +39,18 @@ export interface CompactionRequest {
   readonly endOffset: bigint
   /** The aborted transactions that overlap the dirty records, in marker order. */
   readonly aborted: readonly TransactionRange[]
-  /** Undefined to retain all markers. */
-  readonly markerExpiry?: MarkerExpiry | undefined
+  /**
+   * Pairs of a producer id and its current epoch, if only a marker records that. Such markers are
+   * retained. A flat array is cheap to send to a worker, even with millions of producers.
+   */
+  readonly markerEpochs: BigInt64Array
+  /**
+   * If true, tombstones and markers are retained beyond their delete horizon, because a replica
+   * that is out of sync may not have them yet. If it had a key's value and missed the tombstone, the
+   * key would return once that replica leads. If it had the records of a transaction and missed the
+   * marker, it would apply the outcome of the producer's next transaction to them.
+   */
+  readonly isUnderReplicated: boolean
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
   /** `delete.retention.ms` */

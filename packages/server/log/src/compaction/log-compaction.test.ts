@@ -42,7 +42,7 @@ async function append(env: LogEnvironment, ...records: readonly AppendSpec[]): P
 
 function compact(
   env: LogEnvironment,
-  { deleteRetentionMs = 1_000, producedAt = [] as bigint[] } = {},
+  { deleteRetentionMs = 1_000, producedAt = [] as bigint[], isUnderReplicated = false } = {},
 ): Promise<string> {
   const log = env.log(name)
   const job = {
@@ -52,6 +52,8 @@ function compact(
     endOffset: log.activeSegment.baseOffset,
     deleteRetentionMs,
     producerBatchOffsets: producedAt,
+    markerEpochs: new BigInt64Array(),
+    isUnderReplicated,
   }
   const compactor = new LogCompactor(env.disk, env.clock)
   return env.clock.drive(env.directory.compact(log, job, compactor))
@@ -86,6 +88,18 @@ it('retains a tombstone for delete.retention.ms after its first compaction', asy
   await env.idle()
   await append(env, ['last', 1])
   expect(await compact(env)).toBe('done')
+  expect(await valuesOf(env, 'k')).toEqual([])
+})
+
+it('retains an expired tombstone while a replica is out of sync', async () => {
+  const env = await setup(['k', 'old'], ['k', null], ['fill', 1])
+  for (let pass = 0; pass < 3; pass++) {
+    await append(env, ['more', pass])
+    expect(await compact(env, { deleteRetentionMs: 0, isUnderReplicated: true })).toBe('done')
+    expect(await valuesOf(env, 'k')).toEqual(['null'])
+  }
+  await append(env, ['last', 1])
+  expect(await compact(env, { deleteRetentionMs: 0 })).toBe('done')
   expect(await valuesOf(env, 'k')).toEqual([])
 })
 

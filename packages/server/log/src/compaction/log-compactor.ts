@@ -45,8 +45,8 @@ interface CompactionState {
   /** Ordinal in `dedupeMap` of the next dirty record that the rewrite pass visits. */
   nextOrdinal: number
   readonly producerBatchOffsets: ReadonlySet<bigint>
-  /** By producer id. Undefined to retain all markers. */
-  readonly markerEpochs: ReadonlyMap<bigint, number> | undefined
+  /** By producer id. */
+  readonly markerEpochs: ReadonlyMap<bigint, number>
   readonly aborted: AbortedBatches
   /** Producers of which the rewrite pass has seen a transactional batch, but not yet its marker. */
   readonly openTransactions: Set<bigint>
@@ -74,7 +74,7 @@ export class LogCompactor implements Compactor {
       end: 0,
       nextOrdinal: 0,
       producerBatchOffsets: new Set(request.producerBatchOffsets),
-      markerEpochs: request.markerExpiry && epochsById(request.markerExpiry.markerEpochs),
+      markerEpochs: epochsById(request.markerEpochs),
       aborted: new AbortedBatches(request.aborted),
       openTransactions: new Set<bigint>(),
     }
@@ -187,7 +187,9 @@ function isAborted({ aborted }: CompactionState, header: BatchHeader): boolean {
   return isTransactional(header.attributes) && aborted.transactionOf(header) !== undefined
 }
 
-function isPastDeleteHorizon({ request }: CompactionState, header: BatchHeader): boolean {
+/** Whether the tombstones or the marker of a batch may be removed. */
+function hasExpired({ request }: CompactionState, header: BatchHeader): boolean {
+  if (request.isUnderReplicated) return false
   return hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
 }
 
@@ -212,7 +214,7 @@ function filterBatch(log: CompactionState, batch: Buffer, header: BatchHeader): 
   const deleteHorizonMs = BigInt(nowMs) + BigInt(deleteRetentionMs)
   if (isControl(header.attributes)) {
     if (isMarkerNeeded(log, header)) return batch
-    const shouldRetain = () => !isPastDeleteHorizon(log, header)
+    const shouldRetain = () => !hasExpired(log, header)
     return retainRecords(batch, header, { shouldRetain, deleteHorizonMs })
   }
   if (isTransactional(header.attributes)) log.openTransactions.add(header.producerId)
@@ -226,8 +228,7 @@ function isMarkerNeeded(log: CompactionState, { producerId, producerEpoch }: Bat
   // Without the reset marker, a new replica would rebuild the producer state of a mirror's source.
   if (producerId === producerResetMarker.producerId) return true
   const hasBatches = log.openTransactions.delete(producerId)
-  if (hasBatches || log.markerEpochs === undefined) return true
-  return log.markerEpochs.get(producerId) === producerEpoch
+  return hasBatches || log.markerEpochs.get(producerId) === producerEpoch
 }
 
 function epochsById(pairs: BigInt64Array): Map<bigint, number> {
@@ -236,11 +237,11 @@ function epochsById(pairs: BigInt64Array): Map<bigint, number> {
   return epochs
 }
 
-/** Retains the latest record of each key, except for tombstones past their delete horizon. */
+/** Retains the latest record of each key, except for expired tombstones. */
 function recordFilter(log: CompactionState, header: BatchHeader): (record: RecordView) => boolean {
   const { dedupeMap } = log
   const base = Number(header.baseOffset)
-  const isExpired = isPastDeleteHorizon(log, header)
+  const isExpired = hasExpired(log, header)
   const isCleanBatch = isClean(log, header)
   return ({ bytes, offsetDelta, keyStart, keyEnd, isTombstone }) => {
     if (base + offsetDelta >= log.end) return true

@@ -14,7 +14,6 @@ import {
   dirtyRange,
   type Log,
   LogDirectoryError,
-  type MarkerExpiry,
   type RetainedSegment,
   segmentOf,
 } from '@naru/log'
@@ -128,6 +127,7 @@ export class CompactionTask {
         limits: cleanerConfig().limits,
         seed: random.bytes(8),
         ...(await producerRetention(replica, this.#slicer)),
+        isUnderReplicated: replica.isUnderReplicated,
         nowMs: clock.now(),
         deleteRetentionMs: config.deleteRetentionMs,
         endOffset: range.endOffset,
@@ -213,13 +213,10 @@ async function oldestDirtyMs(
 async function producerRetention(
   replica: LocalReplica,
   slicer: TimeSlicer,
-): Promise<{ producerBatchOffsets: BigInt64Array; markerExpiry: MarkerExpiry | undefined }> {
+): Promise<{ producerBatchOffsets: BigInt64Array; markerEpochs: BigInt64Array }> {
   const steps = lastWrites(await replica.producers())
   const { batchOffsets, markerEpochs } = await runSliced(steps, slicer)
-  // Markers are retained while a replica is out of sync. If it had the records of a transaction and
-  // missed the marker, it would apply the outcome of the producer's next transaction to them.
-  const markerExpiry = replica.isUnderReplicated ? undefined : { markerEpochs }
-  return { producerBatchOffsets: batchOffsets, markerExpiry }
+  return { producerBatchOffsets: batchOffsets, markerEpochs }
 }
 
 /**

@@ -25,6 +25,13 @@ export const compactionMutations: readonly Mutation[] = [
     detectedBy: compactionTests,
   },
   {
+    rule: 'tombstones are retained while a replica is out of sync',
+    file: compaction('log-compactor'),
+    from: '  if (request.isUnderReplicated) return false\n',
+    to: '',
+    detectedBy: compactionTests,
+  },
+  {
     rule: 'the last batch of a producer is retained even when empty',
     file: compaction('log-compactor'),
     from: '  else if (log.producerBatchOffsets.has(header.baseOffset)) writer.retain(emptiedBatch(header))\n',

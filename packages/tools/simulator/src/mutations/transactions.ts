@@ -129,8 +129,8 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'markers are retained while a replica is out of sync',
     file: replicas('cleanup/compaction-task'),
-    from: 'replica.isUnderReplicated ? undefined : ',
-    to: '',
+    from: 'isUnderReplicated: replica.isUnderReplicated',
+    to: 'isUnderReplicated: false',
     detectedBy: participantTests,
   },
   {
