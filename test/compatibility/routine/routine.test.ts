@@ -121,7 +121,7 @@ async function whileReplicated(client: Client, work: Promise<void>): Promise<voi
     for (; !isDone; await sleep(20)) {
       const checks = await checkHealth(client)
       const replication = checks.find(({ check }) => check === 'under-replicated-partitions')
-      if (replication?.status === 'failing') expect.soft(replication.detail).toBeUndefined()
+      if (replication?.status === 'failing') expect.soft(healthSummary(checks)).toBeUndefined()
     }
   }
   await Promise.all([work.finally(() => (isDone = true)), watch()])

@@ -144,6 +144,12 @@ describe('healthChecks()', () => {
     ])
   })
 
+  it('does not take a reassignment for lag while the controller does not respond', () => {
+    const topics = [topic('t', [{ leader: 1, isr: [1] }])]
+    const quorum = { reason: 'no leader', isFailure: true }
+    expect(failing({ quorum, topics })).toEqual({ quorum: 'no leader' })
+  })
+
   it.each([
     ['was caught up 5 s ago', { caughtUpMs: nowMs - 5_000 }, {}],
     [

@@ -212,11 +212,12 @@ function underReplicatedCheck({ cluster, quorum, topics }: ClusterState): Health
     )
   const isAlive = (id: number) =>
     cluster.brokers.some(({ nodeId, isFenced }) => nodeId === id && !isFenced)
-  // A user who may not describe the cluster cannot list reassignments either. Without that list, a
-  // replica that is being added looks like one that lags, so the result is unknown.
+  // Reassignments are not listed while the controller does not respond, or for a user who may not
+  // describe the cluster. Without that list, a replica that is being added looks like one that
+  // lags, so the result is unknown.
   const mayBeMoving =
     'reason' in quorum &&
-    quorum.isDenied === true &&
+    (quorum.isFailure || quorum.isDenied === true) &&
     underReplicated.every(({ replicas }) => replicas.every(isAlive))
   if (check.status === 'failing' && demoted.length === 0 && mayBeMoving)
     return { ...check, status: 'unknown', detail: `${check.detail}, or being reassigned` }
