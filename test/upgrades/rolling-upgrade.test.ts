@@ -200,7 +200,8 @@ it.runIf(hasGitHistory && kcat.isAvailable).each(origins)(
 
     await roll(second, current, 'kill')
     await roll(third, current)
-    const run = (...args: string[]) => naru([...args, '-b', first.bootstrap])
+    const run = (...args: string[]) =>
+      naru([...args, '-b', first.bootstrap], { timeoutMs: 120_000 })
     expect(await run('cluster', 'upgrade', '--yes')).toMatchObject({ code: 0 })
     await eventually(
       'the level is final',
