@@ -11,6 +11,7 @@ import { methodsOf } from '../support/grpc-stub.ts'
 import { retentionMs } from './deployment.ts'
 import {
   createTopic,
+  defaultPartitions,
   type Environment,
   follow,
   followCounts,
@@ -31,6 +32,11 @@ export const clientWorkloads = [
   streams,
   shortLivedClients,
 ]
+
+/** Assigns consecutive writes to the partitions in turn. */
+function partitionOf(ids: readonly number[]): number {
+  return Math.floor((ids[0] as number) / ids.length) % defaultPartitions
+}
 
 async function bulk({ client }: Environment): Promise<Workload[]> {
   const create = async (compression: 'none' | 'lz4' | 'zstd'): Promise<Workload> => ({
@@ -74,8 +80,11 @@ async function thirdPartyClient(environment: Environment): Promise<Workload[]> {
   resources.defer(() => producer.disconnect())
   await producer.connect()
   const compression = kafkajs.CompressionTypes.GZIP
-  const write: Workload['write'] = (ids) =>
-    producer.send({ topic, compression, messages: ids.map((id) => recordOf(id)) })
+  // A send to several partitions can lose messages; see docs/guides/KAFKAJS.md.
+  const write: Workload['write'] = (ids) => {
+    const messages = ids.map((id) => ({ ...recordOf(id), partition: partitionOf(ids) }))
+    return producer.send({ topic, compression, messages })
+  }
   const read: Workload['read'] = async (ledger, signal) => {
     const retry = { restartOnFailure: async () => false }
     const consumer = kafka.consumer({ groupId: topic, retry })
@@ -91,7 +100,7 @@ async function thirdPartyClient(environment: Environment): Promise<Workload[]> {
       await consumer.disconnect()
     }
   }
-  return [{ name: 'KafkaJS', guarantee: 'at-least-once', write, read }]
+  return [{ name: 'kafkajs', guarantee: 'at-least-once', write, read }]
 }
 
 /** Each call goes to the next broker. The reader resumes from its cursor. */
@@ -116,12 +125,11 @@ async function grpcClient(environment: Environment): Promise<Workload[]> {
     new Promise((resolve, reject) => {
       const { path, requestSerialize, responseDeserialize } = produce
       const records = ids.map((id) => ({ value: Buffer.from(String(id)) }))
-      const partition = Math.floor((ids[0] as number) / ids.length) % 3
       nextChannel().makeUnaryRequest(
         path,
         requestSerialize,
         responseDeserialize,
-        { topic, partition, records },
+        { topic, partition: partitionOf(ids), records },
         metadata,
         { deadline: Date.now() + 60_000 },
         (error) => (error ? reject(error) : resolve(undefined)),

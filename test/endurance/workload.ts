@@ -35,6 +35,8 @@ export function recordOf(id: number, size = 0) {
   return { key: String(keyOf(id)), value: String(id).padEnd(size) }
 }
 
+export const defaultPartitions = 3
+
 export interface TopicOptions {
   readonly partitions?: number
   readonly configs?: Record<string, string>
@@ -44,7 +46,12 @@ export interface TopicOptions {
 
 /** Creates a topic, and returns a workload's `write` and `read` for it. */
 export async function createTopic(client: Client, name: string, options: TopicOptions = {}) {
-  const { partitions = 3, configs = {}, recordBytes, compression = 'none' } = options
+  const {
+    partitions = defaultPartitions,
+    configs = {},
+    recordBytes,
+    compression = 'none',
+  } = options
   await client.admin.createTopic(name, { partitions, configs })
   const producer = client.producer({ compression })
   return {
