@@ -7,7 +7,7 @@ import {
   type ProcessExit,
   type ReadyBroker,
 } from '@naru/launcher'
-import { throughputFlags } from '@naru/runtime/v8-flags'
+import { brokerVariables, throughputFlags } from '@naru/runtime/v8-flags'
 import { eventually } from './eventually.ts'
 import { executable } from './naru.ts'
 
@@ -22,7 +22,7 @@ export type LogLine = { readonly event?: string; readonly [field: string]: unkno
 export interface ServerOptions {
   /** A script and its first arguments. Defaults to `naru start`. */
   readonly program?: readonly string[] | undefined
-  /** Flags for Node. Defaults to those of a broker. */
+  /** Flags for Node. Without them, the process gets the flags and variables of a broker. */
   readonly execArgv?: readonly string[]
   readonly env?: NodeJS.ProcessEnv
   readonly maxDescriptors?: number | undefined
@@ -51,10 +51,12 @@ export class ServerProcess {
     const [script, ...command] = program as [string, ...string[]]
     const output = { write: (text: string) => this.#onOutput(text) }
     const limit = ['sh', '-c', `ulimit -n ${maxDescriptors}; exec "$@"`, 'sh']
+    // A forked broker cannot relaunch itself to set these.
+    const variables = options.execArgv === undefined ? brokerVariables : {}
     const launch = {
       executable: script,
       wrapper: [...(options.wrapper ?? []), ...(maxDescriptors === undefined ? [] : limit)],
-      env: { ...isolatedEnv(), NODE_ENV: 'production', ...options.env },
+      env: { ...variables, ...isolatedEnv(), NODE_ENV: 'production', ...options.env },
     }
     this.#server = new ForkedServer({ args: [...command, ...args], execArgv, output }, {}, launch)
     running.add(this.#server)
