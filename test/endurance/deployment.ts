@@ -38,6 +38,7 @@ const brokerSettings = {
   'log.roll.ms': 60_000,
   'log.retention.check.interval.ms': 30_000,
   'log.cleaner.max.compaction.lag.ms': retentionMs,
+  'log.cleaner.delete.retention.ms': retentionMs,
 }
 
 type Settings = Readonly<Record<string, string | number>>
