@@ -46,9 +46,9 @@ export interface CompactionRequest {
   readonly markerEpochs: BigInt64Array
   /**
    * If true, tombstones and markers are retained beyond their delete horizon, because a replica
-   * that is out of sync may not have them yet. If it had a key's value and missed the tombstone, the
-   * key would return once that replica leads. If it had the records of a transaction and missed the
-   * marker, it would apply the outcome of the producer's next transaction to them.
+   * that is out of sync may not have them yet. If it had a key's value and missed the tombstone,
+   * the key would return once that replica leads. If it had the records of a transaction and missed
+   * the marker, it would apply the outcome of the producer's next transaction to them.
    */
   readonly isUnderReplicated: boolean
   /** Milliseconds since the Unix epoch. */
