@@ -272,7 +272,7 @@ async function streams(environment: Environment): Promise<Workload[]> {
   return [{ name: 'Streams', guarantee: 'exactly-once', write, read, serve }]
 }
 
-/** Each write logs in anew, and passes its records through a topic that it then deletes. */
+/** Each write uses a new client, and passes its records through a topic that it then deletes. */
 async function shortLivedClients({ bootstrap, security }: Environment): Promise<Workload[]> {
   const received: number[] = []
   const write: Workload['write'] = async (ids) => {
