@@ -1,5 +1,6 @@
 import { type ObjectStore, ObjectStoreError } from '@naru/base'
 import { LogDirectoryError } from '@naru/log'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import type { Loss } from '@naru/remote-log'
 
 /**
@@ -39,6 +40,17 @@ export function toTieringError(error: unknown): TieringError {
     error instanceof LogDirectoryError
   if (!isExpected) throw error
   return error
+}
+
+/**
+ * The error for a client whose request to a leader has failed. A leader may meet the writes of its
+ * successor in the store before it learns of the election. That is a change of leader, and no
+ * failure of the storage.
+ */
+export function toRetriableError({ code, message }: TieringError): KafkaError {
+  const isDeposed = code === 'FENCED' || code === 'CONFLICT'
+  const kind = isDeposed ? kafkaErrors.NOT_LEADER_OR_FOLLOWER : kafkaErrors.KAFKA_STORAGE_ERROR
+  return kind.withMessage(message)
 }
 
 const maxRaceAttempts = 20

@@ -226,6 +226,19 @@ it.each([
   expect(failureOf(replica)?.code).toBe('FENCED')
 })
 
+it('sends clients to a successor that it knows only from the manifest', async () => {
+  const test = new TestPartition()
+  const replica = await test.lead(1)
+  await test.write(replica, 8)
+  const claimed = claim(test.manifest, { ownerEpoch: 0, leaderEpoch: 2 })
+  test.store.write(manifestKey, manifestCodec.encode(claimed))
+  await test.write(replica, 2)
+  const { reader } = replica.remoteLog as LeaderRemoteLog
+  const read = reader.read({ offset: 0n, upTo: 1n, maxBytes: batchBytes, minOneBatch: true })
+  const results = [await test.clock.drive(read), await test.clock.drive(replica.deleteRecords(1n))]
+  expect(results).toMatchObject(Array(2).fill({ name: 'NOT_LEADER_OR_FOLLOWER' }))
+})
+
 it('deletes a failed upload, but no foreign object and none that a later write may add', async () => {
   const test = new TestPartition()
   const replica = await test.lead(1)

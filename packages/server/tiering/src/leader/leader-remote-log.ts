@@ -36,7 +36,7 @@ import {
   segmentsToPage,
 } from '@naru/remote-log'
 import { advanceStartOffset, type RemoteLog } from '@naru/replicas'
-import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
+import { RemoteLogError, type TieringError, toRetriableError, toTieringError } from '../errors.ts'
 import type { ManifestKey } from '../ports.ts'
 import { ThrottledReader } from '../quotas/throttled-reader.ts'
 import type { RemoteLogReader } from '../reads/remote-log-reader.ts'
@@ -196,7 +196,7 @@ export class LeaderRemoteLog implements RemoteLog {
     const isCurrent = outcome === undefined && (await this.#options.leadership.isCurrent())
     if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
     if (outcome === 'outage') return this.#recordedStart.advance(offset)
-    if (outcome !== undefined) return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(outcome.message)
+    if (outcome !== undefined) return toRetriableError(outcome)
     return isCurrent ? undefined : unconfirmedLeader
   }
 
@@ -217,10 +217,10 @@ export class LeaderRemoteLog implements RemoteLog {
       return repairRemoteLog({ ...this.#options, manifest, signal, readLocal, commit }, request)
     }
     return this.#operations.run(attempt).catch((error: unknown) => {
-      const { code, message } = toTieringError(error)
+      const failure = toTieringError(error)
       if (this.#isClosed) return kafkaErrors.NOT_LEADER_OR_FOLLOWER
-      if (code === 'DIVERGED') return kafkaErrors.INVALID_REQUEST.withMessage(message)
-      return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
+      if (failure.code !== 'DIVERGED') return toRetriableError(failure)
+      return kafkaErrors.INVALID_REQUEST.withMessage(failure.message)
     })
   }
 

@@ -17,7 +17,7 @@ import type {
   RemoteSearch,
   TieredReplica,
 } from '@naru/replicas'
-import { RemoteLogError, type TieringError, toTieringError } from '../errors.ts'
+import { RemoteLogError, type TieringError, toRetriableError, toTieringError } from '../errors.ts'
 import type { PartitionObjects } from '../partition-objects.ts'
 import { CachedObjects } from './cached-objects.ts'
 import { readCachedRecords } from './cached-records.ts'
@@ -319,8 +319,8 @@ function isLoss({ code }: TieringError): boolean {
   return code === 'MISSING' || code === 'CORRUPT'
 }
 
-/** Rule T8. Clients retry KAFKA_STORAGE_ERROR, and pass CORRUPT_MESSAGE to the application. */
+/** Rule T8. Clients pass CORRUPT_MESSAGE to the application. */
 function toKafkaError(error: TieringError): KafkaError {
-  const kind = isLoss(error) ? kafkaErrors.CORRUPT_MESSAGE : kafkaErrors.KAFKA_STORAGE_ERROR
-  return kind.withMessage(error.message)
+  if (isLoss(error)) return kafkaErrors.CORRUPT_MESSAGE.withMessage(error.message)
+  return toRetriableError(error)
 }

@@ -651,7 +651,7 @@ describe('a lost object', () => {
     for (const key of broker.store.keys(`logs/t0/0/${String(startOffset).padStart(20, '0')}`))
       broker.store.remove(key)
     const { error } = await broker.fetch(replica, page.baseOffset)
-    expect(error.code).toBe(KAFKA_STORAGE_ERROR.code)
+    expect(error.name).toBe('NOT_LEADER_OR_FOLLOWER')
     expect(statsOf(replica).losses).toBe(0)
   })
 
@@ -664,9 +664,11 @@ describe('a lost object', () => {
     await broker.evict(replica, 14n)
     for (const key of store.keys()) store.remove(key)
     for (const [key, bytes] of older) store.write(key, bytes)
-    expect((await broker.fetch(replica, 8n)).error.code).toBe(KAFKA_STORAGE_ERROR.code)
+    // Until it has read the manifest again, the leader cannot tell this from a successor's work.
+    expect((await broker.fetch(replica, 8n)).error.name).toBe('NOT_LEADER_OR_FOLLOWER')
     await broker.wait(1_000)
     expect((replica.remoteLog as LeaderRemoteLog).failure?.code).toBe('DIVERGED')
+    expect((await broker.fetch(replica, 8n)).error.name).toBe('KAFKA_STORAGE_ERROR')
   })
 })
 
