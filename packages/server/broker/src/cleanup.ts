@@ -45,6 +45,7 @@ export function createCleanupTasks(
     partitions: {
       all: () => partitions.all().filter(({ topic }) => topic !== shareGroupStateTopic),
     },
+    hasLaggingReplica: (replica) => partitions.hasLaggingReplica(replica),
     cleanerConfig: () => cleanerConfig(dynamicConfig),
   })
   const shareCompaction = createShareCompaction(options, services)
@@ -80,6 +81,7 @@ function createShareCompaction(
   return new CompactionTask({
     ...options,
     partitions: { all: () => assigned().flatMap(local) },
+    hasLaggingReplica: (replica) => partitions.hasLaggingReplica(replica),
     cleanerConfig: () => {
       const { threads, intervalMs, limits } = cleanerConfig(dynamicConfig)
       const isUsed = assigned().length > 0

@@ -51,7 +51,7 @@ export interface CompactionJob
     | 'seed'
     | 'producerBatchOffsets'
     | 'markerEpochs'
-    | 'isUnderReplicated'
+    | 'hasLaggingReplica'
     | 'nowMs'
     | 'deleteRetentionMs'
   > {

@@ -50,7 +50,7 @@ export interface CompactionRequest {
    * the key would return once that replica leads. If it had the records of a transaction and missed
    * the marker, it would apply the outcome of the producer's next transaction to them.
    */
-  readonly isUnderReplicated: boolean
+  readonly hasLaggingReplica: boolean
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
   /** `delete.retention.ms` */

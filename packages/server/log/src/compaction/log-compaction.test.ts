@@ -42,7 +42,7 @@ async function append(env: LogEnvironment, ...records: readonly AppendSpec[]): P
 
 function compact(
   env: LogEnvironment,
-  { deleteRetentionMs = 1_000, producedAt = [] as bigint[], isUnderReplicated = false } = {},
+  { deleteRetentionMs = 1_000, producedAt = [] as bigint[], hasLaggingReplica = false } = {},
 ): Promise<string> {
   const log = env.log(name)
   const job = {
@@ -53,7 +53,7 @@ function compact(
     deleteRetentionMs,
     producerBatchOffsets: producedAt,
     markerEpochs: new BigInt64Array(),
-    isUnderReplicated,
+    hasLaggingReplica,
   }
   const compactor = new LogCompactor(env.disk, env.clock)
   return env.clock.drive(env.directory.compact(log, job, compactor))
@@ -95,7 +95,7 @@ it('retains an expired tombstone while a replica is out of sync', async () => {
   const env = await setup(['k', 'old'], ['k', null], ['fill', 1])
   for (let pass = 0; pass < 3; pass++) {
     await append(env, ['more', pass])
-    expect(await compact(env, { deleteRetentionMs: 0, isUnderReplicated: true })).toBe('done')
+    expect(await compact(env, { deleteRetentionMs: 0, hasLaggingReplica: true })).toBe('done')
     expect(await valuesOf(env, 'k')).toEqual(['null'])
   }
   await append(env, ['last', 1])

@@ -189,7 +189,7 @@ function isAborted({ aborted }: CompactionState, header: BatchHeader): boolean {
 
 /** Whether the tombstones or the marker of a batch may be removed. */
 function hasExpired({ request }: CompactionState, header: BatchHeader): boolean {
-  if (request.isUnderReplicated) return false
+  if (request.hasLaggingReplica) return false
   return hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
 }
 

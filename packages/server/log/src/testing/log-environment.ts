@@ -278,7 +278,7 @@ export class LogEnvironment {
         seed: this.random.bytes(8),
         producerBatchOffsets: newest === undefined ? [] : [BigInt(newest)],
         markerEpochs: new BigInt64Array(),
-        isUnderReplicated: false,
+        hasLaggingReplica: false,
         nowMs: this.clock.now(),
         deleteRetentionMs: this.random.pick([0, 1_000]),
         endOffset: end,

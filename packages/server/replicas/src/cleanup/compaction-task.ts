@@ -37,6 +37,8 @@ export interface CompactionTaskOptions {
   readonly logger: Logger
   /** Called before each use: the values are dynamic. */
   readonly cleanerConfig: () => CleanerConfig
+  /** Whether the tombstones and markers of the partition must outlast their delete horizon. */
+  readonly hasLaggingReplica: (replica: LocalReplica) => boolean
   readonly openCompactor: () => Compactor
 }
 
@@ -116,7 +118,7 @@ export class CompactionTask {
   }
 
   async #compact({ replica, range, config }: DirtyLog, compactor: Compactor): Promise<void> {
-    const { clock, random, logger, cleanerConfig } = this.#options
+    const { clock, random, logger, cleanerConfig, hasLaggingReplica } = this.#options
     const { log, directory } = replica
     if (log.compactionPauses > 0 || directory.disk.isStalled || replica.isHeld) return
     const before = log.sizeBytes
@@ -127,7 +129,7 @@ export class CompactionTask {
         limits: cleanerConfig().limits,
         seed: random.bytes(8),
         ...(await producerRetention(replica, this.#slicer)),
-        isUnderReplicated: replica.isUnderReplicated,
+        hasLaggingReplica: hasLaggingReplica(replica),
         nowMs: clock.now(),
         deleteRetentionMs: config.deleteRetentionMs,
         endOffset: range.endOffset,

@@ -73,6 +73,7 @@ function cleanerOf(env: TwoDisks): CompactionTask {
     ...env,
     logger: silentLogger,
     cleanerConfig: () => ({ intervalMs: 1, threads: 1, limits }),
+    hasLaggingReplica: () => false,
     openCompactor: () => expect.unreachable(),
   })
 }

@@ -3,6 +3,7 @@ import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import {
+  type BrokerImage,
   configKey,
   emptyImage,
   type MetadataImage,
@@ -359,6 +360,20 @@ it('a replica is set aside if an outdated confirmation has hidden its removal', 
   expect(env.disk.paths().filter((path) => path.includes('orders-0'))).toContainEqual(
     expect.stringContaining('stray'),
   )
+})
+
+it.each([
+  ['is in sync', { replicas: [1, 2], isr: [1, 2] }, false],
+  ['is out of sync', { replicas: [1, 2] }, true],
+  ['was removed, and may still have its log', { removedReplicas: [2] }, true],
+  ['was removed from an unregistered broker', { removedReplicas: [3] }, false],
+])('tells whether a replica lags if it %s', async (_, change, isLagging) => {
+  const env = new TestEnvironment()
+  const partitions = await env.start()
+  const [before] = (env.image.topics.get('orders') as TopicImage).partitions as [PartitionImage]
+  env.image.brokers.set(2, { nodeId: 2 } as BrokerImage)
+  replay(env.image, { type: 'partition', ...before, ...change })
+  expect(partitions.hasLaggingReplica(partitions.get('orders', 0) as LocalReplica)).toBe(isLagging)
 })
 
 describe('a change of leaders and ISRs', () => {

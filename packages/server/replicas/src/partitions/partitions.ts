@@ -134,6 +134,22 @@ export class Partitions {
     return replica?.topicId === topicId ? replica : undefined
   }
 
+  /**
+   * Whether some broker may have an outdated log of the partition, from which it could resume. That
+   * is a replica outside the ISR, or a removed one that has not confirmed the deletion of its log.
+   * If a partition is moved off a broker that is down, and back before it returns, the broker never
+   * notices the removal.
+   *
+   * This reads the image, because a confirmed deletion does not change the replica's assignment.
+   */
+  hasLaggingReplica({ topicId, partition }: LocalReplica): boolean {
+    const { topicsById, brokers } = this.#options.image
+    const state = topicsById.get(topicId)?.partitions[partition]
+    if (state === undefined || state.isr.length < state.replicas.length) return true
+    // An unregistered broker never confirms, and cannot be given a replica.
+    return state.removedReplicas.some((nodeId) => brokers.has(nodeId))
+  }
+
   /** Calls `visit` for each local leader that has followers, in time slices. */
   async forEachReplicated(visit: (leaderReplica: LeaderReplica) => void): Promise<void> {
     for (const { leaderReplica } of this.all()) {

@@ -77,7 +77,7 @@ class TestLeader {
       seed: Buffer.alloc(8),
       producerBatchOffsets: [],
       markerEpochs: new BigInt64Array(),
-      isUnderReplicated: false,
+      hasLaggingReplica: false,
       nowMs: this.clock.now(),
       deleteRetentionMs: 0,
       endOffset: log.logEndOffset,

@@ -35,7 +35,7 @@ export class TestLog {
   readonly fileEvents: string[] = []
   directory!: LogDirectory
   log!: Log
-  isUnderReplicated = false
+  hasLaggingReplica = false
 
   private constructor(clock: SimulatedClock) {
     this.clock = clock
@@ -90,7 +90,6 @@ export class TestLog {
       log,
       directory,
       isOnline: true,
-      isUnderReplicated: this.isUnderReplicated,
       config: { compaction: { ...defaults, ...policy } },
       open: async () => {},
       readable: () => ({ isLeader: true, lastStableOffset: this.lastStableOffset() }),
@@ -118,6 +117,7 @@ export class TestLog {
           maxBytesPerSecond: 1e9,
         },
       }),
+      hasLaggingReplica: () => this.hasLaggingReplica,
       openCompactor: () => new LogCompactor(disk, clock),
     })
     return clock.drive(task.runOnce())

@@ -155,9 +155,9 @@ describe('compaction', () => {
     await test.appendMarker(2n, false, 5)
     expect(await compact(test, 3)).toEqual({ records: [4], markers: [1, 3, 5, 6] })
     await test.advance(10_000)
-    test.isUnderReplicated = true
+    test.hasLaggingReplica = true
     expect((await compact(test, 1)).markers).toEqual([1, 3, 5, 6])
-    test.isUnderReplicated = false
+    test.hasLaggingReplica = false
     expect(await compact(test, 1)).toEqual({ records: [4], markers: [5, 6] })
     await test.restart()
     expect((await read(test)).aborted).toEqual([])

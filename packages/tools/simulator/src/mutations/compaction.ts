@@ -27,9 +27,16 @@ export const compactionMutations: readonly Mutation[] = [
   {
     rule: 'tombstones are retained while a replica is out of sync',
     file: compaction('log-compactor'),
-    from: '  if (request.isUnderReplicated) return false\n',
+    from: '  if (request.hasLaggingReplica) return false\n',
     to: '',
     detectedBy: compactionTests,
+  },
+  {
+    rule: 'a removed replica counts as out of sync until its log is deleted',
+    file: 'packages/server/replicas/src/partitions/partitions.ts',
+    from: 'state.removedReplicas.some((nodeId) => brokers.has(nodeId))',
+    to: 'false',
+    detectedBy: 'packages/server/replicas/src/partitions/partitions.test.ts',
   },
   {
     rule: 'the last batch of a producer is retained even when empty',

@@ -129,8 +129,8 @@ export const transactionMutations: readonly Mutation[] = [
   {
     rule: 'markers are retained while a replica is out of sync',
     file: replicas('cleanup/compaction-task'),
-    from: 'isUnderReplicated: replica.isUnderReplicated',
-    to: 'isUnderReplicated: false',
+    from: 'hasLaggingReplica: hasLaggingReplica(replica)',
+    to: 'hasLaggingReplica: false',
     detectedBy: participantTests,
   },
   {
