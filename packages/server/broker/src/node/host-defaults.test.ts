@@ -57,6 +57,17 @@ it('rejects a volume at a candidate unless a directory of the broker is on it', 
   await expect(check('log.dirs=/a/data', '/a', '/b')).rejects.toThrow('volume at /b')
 })
 
+it("does not advise moving data to a volume that holds another broker's", async () => {
+  const volume = mkdtempSync(`${tmpdir()}/naru-volumes-`)
+  onTestFinished(() => rmSync(volume, { recursive: true }))
+  writeFileSync(`${volume}/meta.properties`, '')
+  const text = `naru.log.dir.candidates=${volume},/data\nlog.dirs=/elsewhere`
+  const config = await resolveHostConfig(parseProperties(text, 'test'))
+  expect(() => rejectUnusedVolumes(config, [volume])).toThrow(
+    expect.objectContaining({ hint: expect.stringContaining("already holds a broker's data") }),
+  )
+})
+
 it('prefers log.dir to the candidates, unless one of them holds data', async () => {
   const root = mkdtempSync(`${tmpdir()}/naru-volumes-`)
   onTestFinished(() => rmSync(root, { recursive: true }))

@@ -88,7 +88,9 @@ export function rejectUnusedVolumes(
     throw new ConfigError('NARU-CFG-003', {
       message: `log.dirs must include a directory on the volume at ${volume}, got ${logDirs}`,
       where: 'broker configuration',
-      hint: `To use the volume, set log.dirs=${path} and move any data of ${logDirs[0]} there. Otherwise, remove the volume`,
+      hint: existsSync(`${path}/meta.properties`)
+        ? `${path} already holds a broker's data. Mount only the volume that this broker should use, and let log.dirs name no other place`
+        : `To use the volume, set log.dirs=${path} and move any data of ${logDirs[0]} there. Otherwise, remove the volume`,
     })
   }
 }
