@@ -11,7 +11,7 @@ import {
 import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, tcpTransport } from '@naru/platform'
 import { apis, type ResponseOf } from '@naru/protocol'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Connection } from './connection.ts'
 
 const toRoute = (handler: Handler) => ({ ...handler, actions: () => [], deny: () => ({}) })
@@ -37,9 +37,12 @@ let connection: Connection
 let clock: SimulatedClock
 /** Pending Produce requests, keyed by their `timeoutMs`. */
 let pending: Map<number, (response: HandlerResult<ProduceResponse>) => void>
+/** Applies to every response from now on. */
+let throttleTimeMs: number
 
 beforeEach(async () => {
   pending = new Map()
+  throttleTimeMs = 0
   const handlers = [
     defineHandler(apis.apiVersions, () => versions),
     defineHandler(
@@ -58,7 +61,11 @@ beforeEach(async () => {
     address: { host: '127.0.0.1', port: 0 },
     dispatcher: new Dispatcher({
       routes: handlers.map(toRoute),
-      pipeline: new RequestPipeline(),
+      pipeline: new RequestPipeline({
+        interceptors: [
+          (_, exchange) => void exchange.onComplete(() => exchange.throttle(throttleTimeMs)),
+        ],
+      }),
       logger: silentLogger,
     }),
     limits: { idleMs: 60_000, ...sizes },
@@ -104,4 +111,39 @@ it('closes the connection when the broker responds to no request in time', async
   await clock.drive(clock.sleep(1_001))
   await Promise.all([first, second])
   expect(connection.isOpen).toBe(false)
+})
+
+describe('when the broker starts to throttle, a request in flight', () => {
+  /** Sends two writes. The one at `index` gets a response that throttles the connection for 5 s. */
+  async function throttleWith(index: 0 | 1): Promise<{ other: Promise<ProduceResponse> }> {
+    const writes = [write(0), write(1)] as const
+    while (pending.size < 2) await new Promise(setImmediate)
+    throttleTimeMs = 5_000
+    await respond(index)
+    expect(await writes[index]).toMatchObject({ throttleTimeMs })
+    return { other: writes[index === 0 ? 1 : 0] }
+  }
+
+  it('has its whole timeout after the throttle time', async () => {
+    const { other } = await throttleWith(0)
+    await clock.drive(clock.sleep(5_999))
+    await respond(1)
+    expect(await other).toMatchObject({ responses: [] })
+  })
+
+  it('times out if the broker stays silent after the throttle time', async () => {
+    const { other } = await throttleWith(0)
+    const timedOut = expect(other).rejects.toMatchObject({ code: 'NARU_TIMEOUT' })
+    await clock.drive(clock.sleep(6_001))
+    await timedOut
+    expect(connection.isOpen).toBe(false)
+  })
+
+  it('keeps its deadline if the broker has already responded to a later one', async () => {
+    const { other } = await throttleWith(1)
+    const timedOut = expect(other).rejects.toMatchObject({ code: 'NARU_TIMEOUT' })
+    await clock.drive(clock.sleep(1_001))
+    await timedOut
+    expect(connection.isOpen).toBe(true)
+  })
 })

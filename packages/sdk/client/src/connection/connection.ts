@@ -281,7 +281,13 @@ export class Connection {
     })
   }
 
-  /** Reports the request to the listener, and waits for the rest of its timeout. */
+  /**
+   * Reports the request to the listener, and waits for the rest of its timeout.
+   *
+   * The timeout of a request that the broker may not have read starts again when the throttling
+   * ends. For example, two fetches are sent together, and the first response has a throttle time of
+   * 18 s. The broker reads the second fetch only after that time, so its silence is no failure.
+   */
   #onOverdue(
     inFlight: InFlightRequest,
     request: { api: string; maxWaitMs: number; elapsedMs: number; route: Route | undefined },
@@ -291,10 +297,16 @@ export class Connection {
     const { address } = this
     const timeoutMs = requestTimeoutMs + maxWaitMs
     const timeOut = () => {
+      const mayBeUnread = this.#lastCompletedSequence < inFlight.sequence
+      const remainingMs = this.#throttle.untilMs + timeoutMs - clock.monotonic()
+      if (mayBeUnread && remainingMs > 0) {
+        inFlight.timer = clock.setTimer(remainingMs, timeOut)
+        return
+      }
       const message = `${this.#name} did not respond to ${api} in ${timeoutMs} ms`
       const options = { address, reason: 'REQUEST_TIMEOUT', outcome: 'unknown' } as const
       const error = new NaruError('NARU_TIMEOUT', message, options)
-      if (this.#lastCompletedSequence < inFlight.sequence) this.#abort(error)
+      if (mayBeUnread) this.#abort(error)
       else this.#complete(inFlight).fail(error)
     }
     if (elapsedMs >= timeoutMs) {

@@ -8,10 +8,15 @@ export class Throttle {
   readonly #clock: Clock
   readonly #delayed: (() => void)[] = []
   #timer: Timer | undefined
-  #untilMs = 0
+  #untilMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
     this.#clock = clock
+  }
+
+  /** The monotonic time at which the latest throttling ends or has ended. */
+  get untilMs(): number {
+    return this.#untilMs
   }
 
   extend(throttleTimeMs: number): void {
