@@ -48,6 +48,11 @@ async function useWorker(): Promise<AsyncDisposable> {
 
 function gapsIn({ reason = '', partition: name = '' }: Warning): Gap[] {
   const [topic = '', index] = name.split(':')
+  const at = { topic, partition: Number(index) }
+  // A partition that resumes after its source has grown again finds that the last batch differs.
+  const [, last] = /truncated: its batch at offset (\d+) differs/.exec(reason) ?? []
+  if (last !== undefined)
+    return [{ ...at, kind: 'truncated', offset: BigInt(last) + 1n, nextOffset: BigInt(last) }]
   const match =
     /(deleted|truncated|recreated)(?:; any records)?(?: from)? offsets? (\d+)(?: to (\d+))?/.exec(
       reason,
@@ -55,15 +60,7 @@ function gapsIn({ reason = '', partition: name = '' }: Warning): Gap[] {
   if (match === null) return []
   const [, kind, from = '', to = '0'] = match
   const nextOffset = BigInt(to) + (kind === 'deleted' ? 1n : 0n)
-  return [
-    {
-      topic,
-      partition: Number(index),
-      kind: kind as Gap['kind'],
-      offset: BigInt(from),
-      nextOffset,
-    },
-  ]
+  return [{ ...at, kind: kind as Gap['kind'], offset: BigInt(from), nextOffset }]
 }
 
 async function idsIn(topic: string): Promise<string[]> {
