@@ -1,7 +1,7 @@
 """Writes to every topic, and reads them in a group of each protocol.
 
-Prints `sent VALUE` and `GROUP VALUE` for the records of the first topic, and `error NAME` for each
-error that reaches the application. Ends when stdin is closed.
+Prints `sent VALUE` and `GROUP VALUE` for the records of the first topic, and `error NAME TEXT` for
+each error that reaches the application. Ends when stdin is closed.
 """
 import select
 import sys
@@ -15,7 +15,7 @@ topics = [lasting_topic, *passing_topics]
 
 
 def report(error):
-    print("error", error.name())
+    print("error", error.name(), error.str())
 
 
 def on_delivery(error, message):

@@ -64,6 +64,15 @@ const operationErrors = kafkaErrorsOf('createTopics', 'alterReplicaLogDirs')
   .add('TOPIC_ALREADY_EXISTS')
   .add('INVALID_PARTITIONS')
 
+/** What librdkafka reports to the application with Kafka 4.4 too. */
+const librdkafkaErrors = [
+  // Its own errors, such as that of a closed connection, begin with an underscore.
+  /^_(?!FATAL)/,
+  /^UNKNOWN_TOPIC/,
+  // It does not retry an OffsetFetch if the assignment has changed since the request.
+  /^NOT_COORDINATOR Failed to fetch committed offsets/,
+]
+
 /** The metrics of the alerts that report a loss. The other alerts wait for a condition to last. */
 const lossMetrics = [
   'kafka_controller_controllerstats_uncleanleaderelections_total',
@@ -151,8 +160,8 @@ it.runIf(await hasPythonClients())(`routine work is no failure (seed ${seed})`, 
     [python, script, cluster.bootstrap, lastingTopic, ...passingTopics],
     join(cluster.directory, 'librdkafka.log'),
     (line) => {
-      const [kind, value] = line.split(' ')
-      printed[kind as keyof typeof printed].add(value)
+      const [kind, ...words] = line.split(' ')
+      printed[kind as keyof typeof printed].add(words.join(' '))
     },
   )
   await using _ = { [Symbol.asyncDispose]: () => application.kill() }
@@ -194,9 +203,8 @@ it.runIf(await hasPythonClients())(`routine work is no failure (seed ${seed})`, 
   const grpcErrors = kafkaErrorsOf('produce', 'fetch', 'metadata')
   expect.soft(unexpected(rawClients.observed.get('grpc'), grpcErrors), 'gRPC').toEqual([])
   expect.soft(unexpected(operations.errors, operationErrors), 'operations').toEqual([])
-  // librdkafka's own errors, such as that of a closed connection, begin with an underscore.
   const reported = [...printed.error].filter(
-    (name) => !/^(_(?!FATAL)|UNKNOWN_TOPIC)/.test(`${name}`),
+    (error) => !librdkafkaErrors.some((pattern) => pattern.test(`${error}`)),
   )
   expect.soft(reported, 'librdkafka').toEqual([])
 })
