@@ -22,4 +22,5 @@ it('every workload of a secured cluster keeps its guarantee while a broker is ki
   expect(violations).toEqual([])
   expect(lines).toContain('Stopping broker-2 with SIGKILL')
   expect(samples[0]?.descriptors).toBeGreaterThan(0)
+  expect(samples[0]?.p50Ratio).toBeLessThan(Number.POSITIVE_INFINITY)
 })

@@ -7,7 +7,7 @@ import { type Deployment, deploy, type Hosts, type Server } from './deployment.t
 import { Ledger } from './ledger.ts'
 import { type Sample, takeSample } from './levels.ts'
 import { serviceWorkloads } from './service-workloads.ts'
-import { createTopic, type Environment, type Workload } from './workload.ts'
+import { createTopic, type Environment, type TopicOptions, type Workload } from './workload.ts'
 
 export interface EnduranceOptions {
   /** Receives the data and the logs of all processes. */
@@ -39,8 +39,11 @@ export async function runEndurance(options: EnduranceOptions): Promise<Endurance
   const client = await connect(deployment.bootstrap, { ...deployment.security, onError })
   resources.defer(() => client.destroy())
   const environment = { ...deployment, client, resources }
-  const latenciesMs: number[] = []
-  const workloads = [await latencyProbe(environment, latenciesMs)]
+  const probe = await latencyProbe(environment, 'latency')
+  // With the default, it would accept no writes while one of its two brokers is down.
+  const configs = { 'min.insync.replicas': '1' }
+  const control = await latencyProbe(environment, 'control', { replicas: [2, 3], configs })
+  const workloads: Workload[] = [probe, control]
   for (const create of [...clientWorkloads, ...serviceWorkloads])
     workloads.push(...(await create(environment)))
   log(`Started ${workloads.length} workloads; broker 1 has the pid ${deployment.steady.pid}`)
@@ -50,11 +53,14 @@ export async function runEndurance(options: EnduranceOptions): Promise<Endurance
   const samples: Sample[] = []
   const sample = async () => {
     while (await pause(sampleIntervalMs, signal)) {
-      const sample = await takeSample(deployment.steady, latenciesMs.splice(0))
+      const sample = await takeSample(deployment.steady, {
+        measured: probe.takeLatencies(),
+        control: control.takeLatencies(),
+      })
       samples.push(sample)
       log(
         Object.entries(sample)
-          .map(([key, value]) => `${key}=${value.toFixed(1)}`)
+          .map(([key, value]) => `${key}=${value.toFixed(2)}`)
           .join(' '),
       )
     }
@@ -67,11 +73,22 @@ export async function runEndurance(options: EnduranceOptions): Promise<Endurance
   return { violations: [...violations.flat(), ...deployment.crashes], samples }
 }
 
-/** Writes single records, and adds the time until each is acknowledged to `latenciesMs`. */
-async function latencyProbe({ client }: Environment, latenciesMs: number[]): Promise<Workload> {
-  const topic = await createTopic(client, 'latency')
+interface LatencyProbe extends Workload {
+  /** The milliseconds until each write was acknowledged, since the previous call. */
+  takeLatencies(): number[]
+}
+
+/** Writes single records to a new topic. */
+async function latencyProbe(
+  { client }: Environment,
+  name: string,
+  options?: TopicOptions,
+): Promise<LatencyProbe> {
+  const topic = await createTopic(client, name, options)
+  const latenciesMs: number[] = []
   return {
-    name: 'latency probe',
+    name: `${name} probe`,
+    takeLatencies: () => latenciesMs.splice(0),
     guarantee: 'exactly-once',
     pace: { records: 1, intervalMs: 150 },
     read: topic.read,

@@ -3,7 +3,7 @@ import { levelsOf } from './levels.ts'
 
 /** The measures that fail to level off, if `descriptors` is given for each of 100 samples. */
 function growing(descriptors: (index: number) => number): string[] {
-  const constants = { residentMb: 400, diskMb: 900, p50Ms: 10, p99Ms: 50 }
+  const constants = { residentMb: 400, diskMb: 900, p50Ms: 10, p99Ms: 50, p50Ratio: 1, p99Ratio: 1 }
   const samples = Array.from({ length: 100 }, (_, index) => ({
     ...constants,
     descriptors: descriptors(index),

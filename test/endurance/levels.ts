@@ -5,7 +5,28 @@ import { promisify } from 'node:util'
 import { memory } from '../support/process-memory.ts'
 
 /** The growth that each measure may show from the second quarter of a run to the last. */
-const maxGrowth = { residentMb: 0.1, descriptors: 0.05, diskMb: 0.1, p50Ms: 0.25, p99Ms: 0.5 }
+const maxGrowth = {
+  residentMb: 0.1,
+  descriptors: 0.05,
+  diskMb: 0.1,
+  p50Ms: 0.25,
+  p99Ms: 0.5,
+  p50Ratio: 0.25,
+  p99Ratio: 0.5,
+}
+
+/**
+ * The latencies of the writes since the previous sample, in milliseconds.
+ *
+ * The speed of a shared virtual machine can halve for half an hour, which looks just like a broker
+ * that gets slower with age. The control tells them apart: its partition is only on brokers that
+ * keep being restarted. A slower machine delays both kinds of writes, and leaves their ratio alone.
+ */
+export interface Latencies {
+  /** To partitions that have a replica on the measured broker. */
+  readonly measured: readonly number[]
+  readonly control: readonly number[]
+}
 
 export type Sample = Readonly<Record<keyof typeof maxGrowth, number>>
 
@@ -18,19 +39,24 @@ export interface Level {
   readonly isLevel: boolean
 }
 
-/** `latenciesMs` are those of the writes since the previous sample. */
 export async function takeSample(
   { pid, dataDirectory }: { pid: number; dataDirectory: string },
-  latenciesMs: readonly number[],
+  { measured, control }: Latencies,
 ): Promise<Sample> {
   // `du` fails if a file is deleted while it runs, but still prints the total.
   const du = promisify(execFile)('du', ['-sk', dataDirectory]).catch((error) => error)
+  const ratio = (fraction: number) =>
+    control.length === 0
+      ? Number.POSITIVE_INFINITY
+      : quantile(measured, fraction) / quantile(control, fraction)
   return {
     residentMb: (await memory(pid)).residentMb,
     descriptors: (await readdir(`/proc/${pid}/fd`)).length,
     diskMb: Number.parseInt((await du).stdout, 10) / 1024,
-    p50Ms: quantile(latenciesMs, 0.5),
-    p99Ms: quantile(latenciesMs, 0.99),
+    p50Ms: quantile(measured, 0.5),
+    p99Ms: quantile(measured, 0.99),
+    p50Ratio: ratio(0.5),
+    p99Ratio: ratio(0.99),
   }
 }
 

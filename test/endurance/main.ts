@@ -63,7 +63,7 @@ if (options.durationMs < minLevellingMs) {
   const percent = (fraction: number) => `${(100 * fraction).toFixed(1)}%`
   for (const { measure, quarters, growth, maxGrowth, isLevel } of levelsOf(samples)) {
     const verdict = `${measure} grew by ${percent(growth)}; the limit is ${percent(maxGrowth)}`
-    log(`${verdict}. Quarters: ${quarters.map((value) => value.toFixed(1)).join(', ')}`)
+    log(`${verdict}. Quarters: ${quarters.map((value) => value.toFixed(2)).join(', ')}`)
     if (!isLevel) failures.push(verdict)
   }
 }

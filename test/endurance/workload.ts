@@ -39,6 +39,8 @@ export const defaultPartitions = 3
 
 export interface TopicOptions {
   readonly partitions?: number
+  /** The brokers of a single partition, instead of `partitions`. */
+  readonly replicas?: readonly number[]
   readonly configs?: Record<string, string>
   readonly recordBytes?: number
   readonly compression?: ProducerOptions['compression']
@@ -48,11 +50,13 @@ export interface TopicOptions {
 export async function createTopic(client: Client, name: string, options: TopicOptions = {}) {
   const {
     partitions = defaultPartitions,
+    replicas,
     configs = {},
     recordBytes,
     compression = 'none',
   } = options
-  await client.admin.createTopic(name, { partitions, configs })
+  const layout = replicas ? { assignments: [{ partition: 0, replicas }] } : { partitions }
+  await client.admin.createTopic(name, { ...layout, configs })
   const producer = client.producer({ compression })
   return {
     write: (ids: readonly number[]) =>
