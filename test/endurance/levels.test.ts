@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { levelsOf } from './levels.ts'
+import { levelsOf, takeSample } from './levels.ts'
 
 /** The measures that fail to level off, if `descriptors` is given for each of 100 samples. */
 function growing(descriptors: (index: number) => number): string[] {
@@ -22,4 +22,19 @@ it('a slow leak is not level', () => {
 
 it('a run without samples is not level', () => {
   expect(levelsOf([]).filter(({ isLevel }) => isLevel)).toEqual([])
+})
+
+it('the latency ratios grow with a slower broker, but not with a slower machine', {
+  tags: 'procfs',
+}, async () => {
+  const ratios = async (measured: number[], control: number[]) => {
+    const broker = { pid: process.pid, dataDirectory: import.meta.dirname }
+    const { p50Ratio, p99Ratio } = await takeSample(broker, { measured, control })
+    return [p50Ratio, p99Ratio]
+  }
+  expect(await ratios([5, 10, 60], [4, 5, 20])).toEqual([2, 3])
+  expect(await ratios([10, 20, 120], [8, 10, 40])).toEqual([2, 3])
+  expect(await ratios([10, 20, 120], [4, 5, 20])).toEqual([4, 6])
+  // A control that completes no write must not make the broker look fast.
+  expect(await ratios([5, 10, 60], [])).toEqual([Infinity, Infinity])
 })
