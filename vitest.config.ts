@@ -54,6 +54,9 @@ function componentProject(name: string, { setup = [] }: Component) {
       env: { NODE_OPTIONS: nodeOptions },
       setupFiles: ['test/support/quick-imports.ts', ...setupFiles],
     }),
+    // An extended fault run keeps two cores busy, and fails if the cluster is slow to recover.
+    // Beside two others, a broker gets a tenth of a core and misses those deadlines.
+    ...(isExtended && name === 'faults' && { fileParallelism: false }),
     testTimeout: isExtended ? 1_800_000 : 300_000,
     // The first run downloads the servers.
     hookTimeout: 1_200_000,
