@@ -74,6 +74,11 @@ export class SimulatedLinks {
     this.#roundTripsMs.set(`${a}>${b}`, roundTripMs).set(`${b}>${a}`, roundTripMs)
   }
 
+  /** The longest round trip between any two hosts. */
+  get maxRoundTripMs(): number {
+    return Math.max(0, ...this.#roundTripsMs.values())
+  }
+
   /** The bytes that the host has sent and received over limited flows. */
   trafficOf(host: string): { sentBytes: number; receivedBytes: number } {
     this.#advance()

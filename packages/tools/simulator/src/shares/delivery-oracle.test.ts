@@ -22,7 +22,7 @@ function createOracle({ hasDeadLetterQueue = false } = {}) {
   const random = new SeededRandom(1)
   const topic = randomTopicOptions(random, { hasUncleanElections: false, hasBursts: false })
   const options = {
-    ...randomShareOptions(random, topic, 1),
+    ...randomShareOptions(random, topic, { index: 1, maxRoundTripMs: 0 }),
     offsetReset: 'earliest',
     deliveryCountLimit: 2,
     isOrderedByKey: true,

@@ -6,6 +6,11 @@ export const sharedDeadLetters = { name: 'dlq.orders', topicId: 'ZGVhZC1sZXR0ZXJ
 export const endlessLockMs = 60_000
 /** `retention.ms` of a topic whose cleanup is `expiry`. */
 export const retentionMs = 1_200
+/**
+ * An acquisition is cancelled unless its state is committed within half the lock duration. It may
+ * wait for two writes, each with a round trip to the share coordinator and one to its followers.
+ */
+const roundTripsPerLock = 8
 
 /** The choices that also affect the cluster. */
 export interface Scenario {
@@ -31,7 +36,11 @@ export function randomTopicOptions(random: SeededRandom, scenario: Scenario) {
 }
 
 /** The first group has workers, and the second only Kafka's members. */
-export function randomShareOptions(random: SeededRandom, topic: TopicOptions, index: number) {
+export function randomShareOptions(
+  random: SeededRandom,
+  topic: TopicOptions,
+  { index, maxRoundTripMs }: { index: number; maxRoundTripMs: number },
+) {
   const isClean = !topic.hasUncleanElections
   const groupId = `group-${index}`
   const workerChance = [random.pick([1, 1, 1, 0.5]), 0][index] ?? random.pick([0, 0.5, 1])
@@ -51,7 +60,7 @@ export function randomShareOptions(random: SeededRandom, topic: TopicOptions, in
     /** Whether the first member joins during the faults. */
     startsLate: index > 0 && random.chance(0.4),
     offsetReset: isClean && !isQueue && random.chance(0.15) ? 'latest' : 'earliest',
-    lockDurationMs: random.pick(lockDurations),
+    lockDurationMs: Math.max(random.pick(lockDurations), roundTripsPerLock * maxRoundTripMs),
     deliveryCountLimit: random.pick([2, 3, 5]),
     retryBackoffMs: random.pick([0, 0, 30, 150]),
     retryBackoffMaxMs: random.pick([100, 300]),

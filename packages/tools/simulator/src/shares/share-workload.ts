@@ -33,11 +33,11 @@ export class ShareWorkload implements GroupEnvironment {
     )
     for (const { committed } of this.logs)
       committed.allowsUncleanElections = options.hasUncleanElections
-    this.#groups = Array.from(
-      { length: options.groupCount },
-      (_, index) =>
-        new ShareGroup(this, randomShareOptions(random, options, index), random.split()),
-    )
+    const { maxRoundTripMs } = cluster.network.links
+    this.#groups = Array.from({ length: options.groupCount }, (_, index) => {
+      const groupOptions = randomShareOptions(random, options, { index, maxRoundTripMs })
+      return new ShareGroup(this, groupOptions, random.split())
+    })
     this.#topic = new ShareTopic(this, options, random)
     cluster.isDiskSlow = false
     cluster.transport.lossChance = 0
