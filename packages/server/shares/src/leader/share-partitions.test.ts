@@ -132,6 +132,16 @@ describe('writes', () => {
     expect((await a.fetch({ maxWaitMs: 5_000 })).acquired).toEqual(['0:0-2#1'])
   })
 
+  it('keeps records and their attempts while writes outlast half the lock duration', async () => {
+    const settings = { lockDurationMs: 1.5 * writeMs, deliveryCountLimit: 2 }
+    const { leader, a } = await leaderWith(0, settings)
+    await a.fetch()
+    await leader.append(3)
+    for (let i = 0; i < 5; i++) expect(await a.fetch()).toMatchObject({ acquired: [], errors: [] })
+    leader.settings = { ...leader.settings, lockDurationMs: 1_000 }
+    expect((await a.fetch()).acquired).toEqual(['0:0-2#1'])
+  })
+
   it('admits no waiting records while the state exceeds its limit', async () => {
     const { leader, a } = await leaderWith(10, { maxRecordLocks: 2, retryBackoffMs: 60_000 })
     leader.store.isOverLimit = true
