@@ -32,13 +32,19 @@ export interface Deployment {
 
 export const retentionMs = 600_000
 
-/** With these, the logs reach a steady size in minutes. All other settings are the defaults. */
+/**
+ * With these, the logs and the cache of remote reads reach a steady size during the warm-up. All
+ * other settings are the defaults.
+ */
 const brokerSettings = {
   'log.retention.ms': retentionMs,
   'log.roll.ms': 60_000,
   'log.retention.check.interval.ms': 30_000,
   'log.cleaner.max.compaction.lag.ms': retentionMs,
   'log.cleaner.delete.retention.ms': retentionMs,
+  // The load adds about 9 MB per hour. The default would take seven hours to fill, and until then
+  // its growth would look like a leak.
+  'naru.remote.storage.cache.bytes': 2 << 20,
 }
 
 type Settings = Readonly<Record<string, string | number>>
