@@ -5,7 +5,7 @@
 
 # The compilers run on the machine's own architecture, whatever that of the image. Only BuildKit
 # sets BUILDPLATFORM and TARGETARCH.
-FROM --platform=${BUILDPLATFORM:-linux} node:24-bookworm-slim AS manifests
+FROM --platform=${BUILDPLATFORM:-linux} node:26-bookworm-slim AS manifests
 WORKDIR /source
 COPY package.json package-lock.json ./
 COPY packages packages
@@ -13,7 +13,7 @@ RUN find packages -type f ! -name package.json -delete
 
 # This stage stays cached when only source files change. /source gets the build tools, and /target
 # the packages that go into the images, with the native code for their architecture.
-FROM --platform=${BUILDPLATFORM:-linux} node:24-bookworm-slim AS dependencies
+FROM --platform=${BUILDPLATFORM:-linux} node:26-bookworm-slim AS dependencies
 WORKDIR /source
 COPY --from=manifests /source ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -31,7 +31,7 @@ COPY deploy/*.* deploy/
 RUN node dev/image.ts /target "$(cat /target/cpu)" /images
 
 # The programs that health checks and start scripts use. Node's symbols only serve debuggers.
-FROM node:24-bookworm-slim AS dev-system
+FROM node:26-bookworm-slim AS dev-system
 RUN apt-get update && apt-get install -y --no-install-recommends \
       binutils ca-certificates curl net-tools netcat-openbsd procps \
  && strip /usr/local/bin/node
@@ -56,7 +56,7 @@ EXPOSE 9092
 CMD ["/etc/kafka/docker/run"]
 
 # The final image has only Node and the shared libraries it needs: no shell, no package manager.
-FROM node:24-bookworm-slim AS system
+FROM node:26-bookworm-slim AS system
 COPY deploy/copy-system /usr/local/bin/
 COPY --from=build /images/default /opt/naru
 WORKDIR /opt/naru

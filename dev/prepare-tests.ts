@@ -4,7 +4,6 @@ import { devNull } from 'node:os'
 import { join } from 'node:path'
 import { isPrepared, prepareExamples } from '../test/support/example-programs.ts'
 import { setup as downloadKafkaAndFlink } from '../test/support/flink-ready.ts'
-import { newestNode } from '../test/support/newest-node.ts'
 import { installProject } from '../test/support/npm-project.ts'
 import { hasPythonClients } from '../test/support/python-clients.ts'
 import { run } from '../test/support/run.ts'
@@ -12,7 +11,6 @@ import { root } from '../test/support/sources.ts'
 
 await prepareExamples()
 await hasPythonClients()
-await newestNode()
 downloadKafkaAndFlink()
 for (const project of ['registry/clients', 'kafkajs/nestjs'])
   await installProject(join(root, 'test', project))

@@ -38,8 +38,8 @@ jobs:
       fail-fast: false
       matrix:
         os: [macos-15, ubuntu-24.04-arm]
-        # With 22 the checkout downloads its Node, and with the others it uses the runner's.
-        node: [22, 24, 26]
+        # With 24 the checkout downloads its Node, and with 26 it uses the runner's.
+        node: [24, 26]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -62,7 +62,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: The checkout has no CRLF
         run: if git ls-files --eol | grep w/crlf; then exit 1; fi
       - run: npm ci

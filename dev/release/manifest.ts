@@ -44,7 +44,7 @@ export function manifestOf(
     license: (main ?? members[0])?.license,
     type: isLibrary ? 'commonjs' : 'module',
     // The command is a dependency of `@naru/testing`, which finds a newer Node for it.
-    engines: { node: isLibrary || name === cli ? `>=${oldestNode}` : '>=24.4' },
+    engines: { node: isLibrary || name === cli ? `>=${oldestNode}` : '>=26' },
     bin: main?.bin,
     // For tools that do not read `exports`.
     ...(index && { main: `${index}.js`, types: `${index}.d.ts` }),

@@ -2,9 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import { throughputFlags } from '@naru/runtime/v8-flags'
 import { expect, test } from 'vitest'
-import { newestNode } from '../support/newest-node.ts'
-
-const nodes = [{ path: process.execPath, version: process.versions.node }, await newestNode()]
 
 const collector = new URL(
   '../../packages/common/runtime/src/garbage-collection.ts',
@@ -15,7 +12,7 @@ const collector = new URL(
  * Runs `work` in a child process and returns the number it prints. `end()` prints the count of full
  * GCs since `begin()`.
  */
-function outputOf(node: string, work: string, isTuned: boolean): number {
+function outputOf(work: string, isTuned: boolean): number {
   const program = `
     import { createConnection, createServer } from 'node:net'
     import { PerformanceObserver, constants } from 'node:perf_hooks'
@@ -29,7 +26,7 @@ function outputOf(node: string, work: string, isTuned: boolean): number {
     const end = () => setImmediate(() => console.log(full))
     ${work}
   `
-  const output = execFileSync(node, [
+  const output = execFileSync(process.execPath, [
     ...(isTuned ? throughputFlags : []),
     '--input-type=module',
     '-e',
@@ -56,8 +53,8 @@ const receiving = `
   })
 `
 
-test.for(nodes)('short-lived buffers trigger fewer full GCs on Node $version', ({ path }) => {
-  expect(outputOf(path, receiving, true)).toBeLessThan(outputOf(path, receiving, false))
+test('short-lived buffers trigger fewer full GCs', () => {
+  expect(outputOf(receiving, true)).toBeLessThan(outputOf(receiving, false))
 })
 
 /** Retains 200 MB, then allocates 800 MB of medium-lived objects. */
@@ -75,12 +72,9 @@ const aging = `
   end(kept)
 `
 
-test.for(nodes)(
-  'a large heap is collected before it reaches a multiple of its live size on Node $version',
-  ({ path }) => {
-    expect(outputOf(path, aging, true)).toBeGreaterThan(0)
-  },
-)
+test('a large heap is collected before it reaches a multiple of its live size', () => {
+  expect(outputOf(aging, true)).toBeGreaterThan(0)
+})
 
 /** Cycles 600 MB through a queue of 100 MB, like a slow disk, and prints peak external memory. */
 const queued = `
@@ -94,12 +88,9 @@ const queued = `
   console.log(Math.round(peak / 2 ** 20))
 `
 
-test.for(nodes)(
-  'buffers that have outlived young collections are collected on Node $version',
-  ({ path }) => {
-    expect(outputOf(path, queued, true)).toBeLessThan(300)
-  },
-)
+test('buffers that have outlived young collections are collected', () => {
+  expect(outputOf(queued, true)).toBeLessThan(300)
+})
 
 /** Keeps a 20 MB working set alive across young GCs and prints the peak young generation size. */
 const workingSet = `
@@ -115,13 +106,10 @@ const workingSet = `
   console.log(Math.round(peak / 2 ** 20))
 `
 
-test.for(nodes)(
-  'the young generation does not grow with the working set on Node $version',
-  ({ path }) => {
-    expect(outputOf(path, workingSet, false)).toBeGreaterThan(40)
-    expect(outputOf(path, workingSet, true)).toBeLessThan(40)
-  },
-)
+test('the young generation does not grow with the working set', () => {
+  expect(outputOf(workingSet, false)).toBeGreaterThan(40)
+  expect(outputOf(workingSet, true)).toBeLessThan(40)
+})
 
 /** Allocates a short-lived 256 KiB buffer every millisecond and prints peak external memory. */
 const shortLived = `
@@ -134,8 +122,8 @@ const shortLived = `
   console.log(Math.round(peak / 2 ** 20))
 `
 
-test.for(nodes)('large short-lived buffers do not accumulate on Node $version', ({ path }) => {
-  expect(outputOf(path, shortLived, true)).toBeLessThan(90)
+test('large short-lived buffers do not accumulate', () => {
+  expect(outputOf(shortLived, true)).toBeLessThan(90)
 })
 
 /**
@@ -156,6 +144,6 @@ const promoted = `
   console.log(Math.round(peak / 2 ** 20))
 `
 
-test.for(nodes)('promoted buffers do not accumulate on Node $version', ({ path }) => {
-  expect(outputOf(path, promoted, true)).toBeLessThan(110)
+test('promoted buffers do not accumulate', () => {
+  expect(outputOf(promoted, true)).toBeLessThan(110)
 })

@@ -105,7 +105,7 @@ it('detects an HTTP server', async () => {
 it('detects an HTTP server that waits for a complete request line', async () => {
   const address = await listen(
     net.createServer((socket) => {
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         if (chunk.includes(10)) socket.end('<html>\r\n<h1>400 Bad Request</h1></html>')
       })
     }),

@@ -1,16 +1,18 @@
-// Servers on the newest supported Node, which no other test runs on, and on an unsupported one.
-import { mkdtempDisposableSync, readFileSync, readlinkSync } from 'node:fs'
+// Servers on the supported version of Node, and on a later one.
+import {
+  copyFileSync,
+  mkdtempDisposableSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
-import { testedNodeMajors, throughputFlags } from '@naru/runtime/v8-flags'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { delimiter, join } from 'node:path'
+import { throughputFlags } from '@naru/runtime/v8-flags'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type NaruOptions, startNaru } from '../support/naru.ts'
-import { newestNode } from '../support/newest-node.ts'
 import { reservePort } from '../support/reserved-ports.ts'
-import { run } from '../support/run.ts'
-import { root } from '../support/sources.ts'
 
-const newest = await newestNode()
 const timeoutMs = 280_000
 
 function start(args: readonly string[], options: NaruOptions) {
@@ -34,46 +36,28 @@ async function runBroker(options: NaruOptions) {
 
 const commandOf = (pid?: number) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')
 
-describe(`on Node ${newest.version}`, () => {
-  it('is the newest version that is called tested', () => {
-    expect(Number.parseInt(newest.version, 10)).toBe(Math.max(...testedNodeMajors))
-  })
-
-  it('a broker gets its V8 flags, and no warning', { tags: 'procfs' }, async () => {
-    const { log, command } = await runBroker({ execPath: newest.path })
-    expect(command).toEqual(
-      expect.arrayContaining([newest.path, '--expose-gc', ...throughputFlags]),
-    )
+describe('on the Node that is tested', { tags: 'procfs' }, () => {
+  it('a broker gets its V8 flags, and no warning', async () => {
+    const { log, command } = await runBroker({})
+    expect(command).toEqual(expect.arrayContaining([...throughputFlags]))
     expect(log).not.toContain('node-not-tested')
-  })
-
-  it('three brokers lose no record in a failover', async () => {
-    const args = ['demo', 'failover', '--temporary']
-    const { code, stderr } = await start(args, { execPath: newest.path }).exited
-    expect(code, stderr).toBe(0)
-  })
-
-  it("the unit tests pass for the packages that use Node's sockets, files and codecs", async () => {
-    const packages = ['common/platform', 'common/records', 'common/runtime', 'server/rpc']
-    const vitest = join(root, 'node_modules/vitest/vitest.mjs')
-    const args = [vitest, 'run', '--root', root, '--project', 'unit*', '--maxWorkers', '1']
-    const env = { ...process.env, NODE_OPTIONS: '' }
-    await run(newest.path, [...args, ...packages.map((name) => `packages/${name}/`)], {
-      env,
-      timeoutMs,
-    })
   })
 })
 
 describe('on a Node that is not tested', { tags: 'procfs' }, () => {
+  // This process's Node pretends to be a later version, and a copy of it serves as the tested one.
+  const bin = mkdtempDisposableSync(join(realpathSync(tmpdir()), 'naru-node-'))
+  const tested = join(bin.path, 'node')
+  beforeAll(() => copyFileSync(process.execPath, tested))
+  afterAll(() => bin.remove())
   const preload = `if (process.execPath === ${JSON.stringify(process.execPath)})
-    Object.defineProperty(process.versions, 'node', { value: '25.9.0' })`
+    Object.defineProperty(process.versions, 'node', { value: '27.0.0' })`
   const node = [`--import=data:text/javascript,${encodeURIComponent(preload)}`]
-  const env = { PATH: `${dirname(newest.path)}${delimiter}${process.env['PATH']}` }
+  const env = { PATH: `${bin.path}${delimiter}${process.env['PATH']}` }
 
   it('`naru start` continues on one that is, with its pid and its V8 flags', async () => {
     const { log, command, program } = await runBroker({ node, env })
-    expect(program).toBe(newest.path)
+    expect(program).toBe(tested)
     expect(command).toEqual(expect.arrayContaining([...throughputFlags]))
     expect(log).not.toContain('node-not-tested')
   })
@@ -86,7 +70,7 @@ describe('on a Node that is not tested', { tags: 'procfs' }, () => {
     const pids = new Set(output.stdout.matchAll(/"pid":(\d+)/g).map(([, pid]) => Number(pid)))
     expect(pids.size).toBe(2)
     for (const pid of pids) {
-      expect(readlinkSync(`/proc/${pid}/exe`)).toBe(newest.path)
+      expect(readlinkSync(`/proc/${pid}/exe`)).toBe(tested)
       expect(commandOf(pid)).toContain('--heap-growing-percent=50')
     }
     child.kill('SIGINT')

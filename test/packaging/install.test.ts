@@ -286,7 +286,7 @@ describe('a project with the required tarballs', () => {
     for (const path of readmes) expect(project.read(path), path).not.toMatch(/\]\((?!https:|#)/)
   })
 
-  it.each(['node20', 'node24'] as const)(
+  it.each(['node20', 'node26'] as const)(
     'gets the same exports from require and import on %s',
     async (runtime) => {
       const script = `const names = ${JSON.stringify(publicEntryPoints)}
@@ -331,12 +331,12 @@ describe('a project with the required tarballs', () => {
   it('passes the Jest example of docs/guides/TEST-CLUSTERS.md', async () => {
     const guide = fs.readFileSync(join(root, 'docs/guides/TEST-CLUSTERS.md'), 'utf8')
     project.write('guide.cjs', /With Jest[\s\S]*?```js\n([\s\S]*?)```/.exec(guide)?.[1] ?? '')
-    expect(await project.run('env', toolchain.jest('node24', 'guide.cjs'))).toContain('1 passed')
+    expect(await project.run('env', toolchain.jest('node26', 'guide.cjs'))).toContain('1 passed')
   })
 
   it('lets Jest exit if a cluster starts after its hook has timed out', async () => {
     project.copy('unclosed.cjs')
-    const output = await project.run('env', toolchain.jest('node24', 'unclosed.cjs'), { status: 1 })
+    const output = await project.run('env', toolchain.jest('node26', 'unclosed.cjs'), { status: 1 })
     expect(output).toContain('Exceeded timeout of 1 ms for a hook')
     const cluster = JSON.parse(fs.readFileSync(join(project.path, 'unclosed.json'), 'utf8'))
     await expect.poll(() => fs.existsSync(cluster.directory), { timeout: 60_000 }).toBe(false)
@@ -391,12 +391,12 @@ describe('a project with the required tarballs', () => {
 
   it('rejects an unsupported Node version', async () => {
     project.write(
-      'node22.js',
-      `Object.defineProperty(process.versions, 'node', { value: '22.1.0' })`,
+      'node24.js',
+      `Object.defineProperty(process.versions, 'node', { value: '24.21.0' })`,
     )
-    const args = ['--import=./node22.js', 'node_modules/.bin/naru']
+    const args = ['--import=./node24.js', 'node_modules/.bin/naru']
     expect(await project.run('node', args, { status: 1 })).toBe(
-      '✗ naru requires Node.js 24.4 or later, got 22.1.0\n',
+      '✗ naru requires Node.js 26 or later, got 24.21.0\n',
     )
   })
 

@@ -88,7 +88,7 @@ export function testRuntimes(
 
   afterAll(() => clusters.disposeAsync())
 
-  describe.each(['node20', 'node22', 'node24', 'bun'] as const)('on %s', (runtime) => {
+  describe.each(['node20', 'node22', 'node24', 'node26', 'bun'] as const)('on %s', (runtime) => {
     it.each(['main.cjs', 'main.mjs'])('runs %s', (file) =>
       expectToWork(runtime, join(project.path, file)),
     )
@@ -97,7 +97,7 @@ export function testRuntimes(
   it('runs without Symbol.dispose and Symbol.asyncDispose', () =>
     expectToWork('node20', join(project.path, 'no-dispose.cjs')))
 
-  it.each(['node20', 'node24'] as const)('runs under Jest on %s', async (runtime) => {
+  it.each(['node20', 'node26'] as const)('runs under Jest on %s', async (runtime) => {
     const expected = `EXPECTED=${JSON.stringify(expectedOn(runtime))}`
     const command = [...variables, expected, ...toolchain.jest(runtime, 'jest.cjs')]
     expect(await project.run('env', command)).toContain('3 passed')

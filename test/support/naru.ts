@@ -23,8 +23,6 @@ export interface NaruOptions {
   readonly timeoutMs?: number
   /** The script to run instead of the CLI. */
   readonly script?: string
-  /** The Node to run it with. Defaults to that of this process. */
-  readonly execPath?: string
   /** Node.js flags. */
   readonly node?: readonly string[]
 }
@@ -38,15 +36,9 @@ export function naru(args: readonly string[], options: NaruOptions = {}): Promis
 
 /** Starts a long-running or interactive command. */
 export function startNaru(args: readonly string[], options: NaruOptions = {}) {
-  const {
-    env = {},
-    node = [],
-    script = executable,
-    execPath = process.execPath,
-    timeoutMs,
-  } = options
+  const { env = {}, node = [], script = executable, timeoutMs } = options
   checkDemoCluster(args, env)
-  const child = spawn(execPath, [...node, script, ...args], {
+  const child = spawn(process.execPath, [...node, script, ...args], {
     env: { ...cleanEnvironment(), ...env },
   })
   return monitor(child, timeoutMs)

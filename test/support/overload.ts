@@ -134,7 +134,7 @@ function produce({ host, port, partition }: Target, batch: Buffer): Promise<void
   const errorPosition = 22 + topic.length
   const responseBytes = errorPosition + 22
   let received = Buffer.alloc(0)
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     received = Buffer.concat([received, chunk])
     for (; received.length >= responseBytes; received = received.subarray(responseBytes)) {
       if (received.readInt16BE(errorPosition) !== 0) continue

@@ -91,7 +91,7 @@ export class WireClient implements AsyncDisposable {
     this.#frames = []
     this.#isClosed = false
     socket.on('error', () => {})
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.#frames.push(...this.#splitter.push(chunk))
       this.#wake?.()
     })

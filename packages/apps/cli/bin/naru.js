@@ -8,11 +8,9 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..')
-const node24 = join(root, 'node_modules', '.bin', 'node')
+const linkedNode = join(root, 'node_modules', '.bin', 'node')
 const isCheckout = existsSync(new URL('../src/main.ts', import.meta.url))
-const [major, minor] = process.versions.node.split('.').map(Number)
-// Node 24.4 adds `fs.mkdtempDisposable`.
-const isSupportedNode = major > 24 || (major === 24 && minor >= 4)
+const isSupportedNode = Number.parseInt(process.versions.node, 10) >= 26
 
 if (isCheckout && process.platform === 'win32') {
   // The installer is a shell script. After `npm ci`, the client's commands work without it.
@@ -29,7 +27,7 @@ if (isCheckout && process.platform === 'win32') {
 
 if (!isCheckout) {
   if (!isSupportedNode) {
-    console.error(`✗ naru requires Node.js 24.4 or later, got ${process.versions.node}`)
+    console.error(`✗ naru requires Node.js 26 or later, got ${process.versions.node}`)
     process.exit(1)
   }
   // Package managers install the command as node_modules/@naru/cli, as deep as a checkout has it.
@@ -42,7 +40,7 @@ if (!isCheckout) {
   registerCheckoutLoader(new URL('../../..', import.meta.url).href)
   await import('../src/main.ts')
 } else {
-  const child = spawn(node24, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
+  const child = spawn(linkedNode, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
     stdio: 'inherit',
     env: { ...process.env, _NARU_WRAPPER_PID: String(process.pid) },
   })

@@ -30,7 +30,7 @@ if (process.argv[2] === 'kafka-tool') {
   await runProgram(program(), process.argv.slice(2))
 }
 
-/** Servers are tuned for certain versions of Node (decision 0007), and one can be downloaded. */
+/** Servers are tuned for one version of Node (decision 0007), which can be downloaded. */
 async function relaunchOnTestedNode(): Promise<void> {
   const { findServerNode } = await import('@naru/launcher')
   const { path } = await findServerNode().catch((error: Error) => {

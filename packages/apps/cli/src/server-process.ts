@@ -2,7 +2,7 @@
 import type { Logger } from '@naru/base'
 import { keepAlive } from '@naru/platform'
 import { createPinoLogger } from '@naru/runtime'
-import { isTestedNode, testedNodeMajors } from '@naru/runtime/v8-flags'
+import { isTestedNode, testedNodeMajor } from '@naru/runtime/v8-flags'
 
 /** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
 const orphanTimeoutMs = 35_000
@@ -13,7 +13,7 @@ export function createLogger(level: string, format: string): Promise<Logger> {
 
 export function warnOfUntestedNode(logger: Logger): void {
   if (isTestedNode()) return
-  const hint = `use Node.js ${testedNodeMajors.join(' or ')}; other versions run without the garbage collection settings that limit CPU and memory use`
+  const hint = `use Node.js ${testedNodeMajor}; other versions run without the garbage collection settings that limit CPU and memory use`
   logger.warn('node-not-tested', { version: process.versions.node, hint })
 }
 

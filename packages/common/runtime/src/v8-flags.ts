@@ -1,8 +1,8 @@
-/** The major versions of Node on which servers are tuned and tested (decision 0007). */
-export const testedNodeMajors: readonly number[] = [24, 26]
+/** The major version of Node on which servers are tuned and tested (decision 0007). */
+export const testedNodeMajor = 26
 
 export function isTestedNode(version = process.versions.node): boolean {
-  return testedNodeMajors.includes(Number.parseInt(version, 10))
+  return Number.parseInt(version, 10) === testedNodeMajor
 }
 
 /**

@@ -59,7 +59,7 @@ export class CompactionThread implements Compactor {
       else if (message.name === 'release') this.#releaseTurn()
       else void this.#grantTurn(worker, message.kind, message.bytes)
     })
-    worker.on('error', (error) => {
+    worker.on('error', (error: Error) => {
       this.#handleResponse({ failure: { kind: 'other', error: asResourceError(error) ?? error } })
     })
     worker.on('exit', () => {

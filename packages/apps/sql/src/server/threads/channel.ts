@@ -1,5 +1,4 @@
 /** Calls between two threads, in either direction, with cancellation and backpressure. */
-import type { MessagePort } from 'node:worker_threads'
 import { CloneError, decodeError, type EncodedError, encodeError } from './errors.ts'
 
 /** The callee's side of a call. */
@@ -28,7 +27,8 @@ type Message = { readonly id: number } & (
   | { readonly type: 'throw'; readonly error: EncodedError }
 )
 
-type Port = Pick<MessagePort, 'postMessage'> & {
+interface Port {
+  postMessage(messages: Message[]): void
   on(event: 'message', listener: (messages: Message[]) => void): unknown
 }
 

@@ -21,9 +21,9 @@ export function probeOf(worker: Worker, activity: Activity): Probe {
   return {
     turn: () => activity.turn,
     async cpuMs() {
-      // `cpuUsage` has to wait for a native call such as JSON.parse, and needs Node 24.6.
+      // `cpuUsage` has to wait for a native call such as JSON.parse.
       if (activity.systemThreadId !== 0) return readCpuMs(activity.systemThreadId)
-      const { user, system } = (await worker.cpuUsage?.()) ?? process.cpuUsage()
+      const { user, system } = await worker.cpuUsage()
       return (user + system) / 1000
     },
     memoryBytes: async () => bytesInUse(await worker.getHeapStatistics()),
