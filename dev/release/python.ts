@@ -13,7 +13,7 @@ export function buildPythonDistributions(project: string, output: string): void 
   using environment = mkdtempDisposableSync(join(tmpdir(), 'naru-python-'))
   const python = join(environment.path, 'bin', 'python')
   execFileSync('python3', ['-m', 'venv', environment.path])
-  execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'build==1.3.0'], { stdio: 'pipe' })
+  execFileSync(python, ['-m', 'pip', 'install', '--quiet', 'build==1.6.1'], { stdio: 'pipe' })
   const copy = join(environment.path, 'project')
   for (const path of ['pyproject.toml', 'src']) {
     cpSync(join(project, path), join(copy, path), { recursive: true })

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { SerialQueue } from '@naru/async'
 import { parseJson } from '@naru/data'
-import { fromPyPi } from './servers/install.ts'
+import { fromPyPiFor } from './servers/install.ts'
 import { startSeaweedFs } from './servers/seaweedfs.ts'
 
 /** Calls a function of another engine, such as `pyiceberg-peer.py`. */
@@ -19,7 +19,8 @@ type Overtaker = () => Promise<unknown>
 export type Lake = Awaited<ReturnType<typeof startLake>>
 
 export const installPyIceberg = () =>
-  fromPyPi('pyiceberg==0.12.0', 'pyiceberg-core==0.11.0', 'pyarrow==27.0.0')
+  // PyIceberg has no wheel for Python 3.15 yet.
+  fromPyPiFor('3.14', 'pyiceberg==0.12.0', 'pyiceberg-core==0.11.0', 'pyarrow==27.0.0')
 
 export async function startLake() {
   await using resources = new AsyncDisposableStack()

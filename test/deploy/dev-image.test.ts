@@ -232,7 +232,7 @@ describe.skipIf(reason !== undefined)('the development image', () => {
       const options = { timeoutMs: 300_000 }
       if (!existsSync(python)) await run('python3', ['-m', 'venv', environment], options)
       // The Kafka module imports `packaging` without declaring it.
-      await run(python, ['-m', 'pip', 'install', 'testcontainers==4.15.0', 'packaging'], options)
+      await run(python, ['-m', 'pip', 'install', 'testcontainers==4.16.0', 'packaging'], options)
     })
 
     it.each(['default', 'kraft'])('starts as a KafkaContainer in its %s mode', (mode) =>

@@ -15,12 +15,12 @@ import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const packages = [
-  'fastapi==0.170.10',
-  'uvicorn==0.58.0',
+  'fastapi==0.171.0',
+  'uvicorn==0.59.1',
   'gunicorn==27.0.1',
   'gevent==26.9.0',
   // gunicorn's gevent worker imports it without declaring it.
-  'packaging==25.0',
+  'packaging==26.4',
   'grpcio==1.86.1',
   'protobuf==7.37.1',
 ]

@@ -2,7 +2,7 @@
 // The library itself requires the oldest versions that it supports.
 module naru.dev/naru/latest
 
-go 1.26.0
+go 1.27.0
 
 require (
 	google.golang.org/grpc v1.86.0 // indirect

@@ -1,5 +1,5 @@
 # The build context is the root of the repository, because Naru's library is not on PyPI.
-FROM python:3.13-slim
+FROM python:3.15-slim
 WORKDIR /app
 COPY examples/shop/api/requirements.txt ./
 RUN pip install --no-cache-dir -r requirements.txt

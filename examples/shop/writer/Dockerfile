@@ -1,5 +1,5 @@
 # The build context is the root of the repository, because go.mod refers to clients/go.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /source/examples/shop/writer
 COPY clients/go /source/clients/go
 COPY examples/shop/writer/go.mod examples/shop/writer/go.sum ./
