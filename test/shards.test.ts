@@ -1,7 +1,7 @@
 // Which test files a CI run includes. test/dev/ci.test.ts tests the script that runs them.
 import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { divide, planShards, shardCount } from '../dev/ci/shards.ts'
 import { stepsOf } from './readme/steps.ts'
@@ -47,8 +47,8 @@ describe('divide', () => {
   })
   const counts = fc.integer({ min: 1, max: 6 })
 
-  it('gives each shard its share of the time, to within the longest file', () => {
-    fc.assert(
+  it('gives each shard its share of the time, to within the longest file', async () => {
+    await fc.assert(
       fc.property(recorded, counts, (durations, count) => {
         const files = Object.keys(durations)
         const sum = (paths: string[]) => paths.reduce((total, path) => total + durations[path]!, 0)
@@ -59,8 +59,8 @@ describe('divide', () => {
     )
   })
 
-  it('moves no other file when one is deleted', () => {
-    fc.assert(
+  it('moves no other file when one is deleted', async () => {
+    await fc.assert(
       fc.property(recorded, counts, (durations, count) => {
         const [deleted, ...remaining] = Object.keys(durations)
         const before = divide(Object.keys(durations), durations, count)
@@ -71,8 +71,8 @@ describe('divide', () => {
     )
   })
 
-  it('puts each new file into one shard, and moves no other file', () => {
-    fc.assert(
+  it('puts each new file into one shard, and moves no other file', async () => {
+    await fc.assert(
       fc.property(recorded, counts, fc.uniqueArray(fc.nat()), (durations, count, ids) => {
         const files = Object.keys(durations)
         const all = [...ids.map((id) => `new-${id}`), ...files]

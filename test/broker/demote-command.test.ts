@@ -34,7 +34,7 @@ it('demotes the controller under a producer, across a restart, and reinstates it
   await using producer = client.producer()
   const offsets: bigint[] = []
   const demotion = run(`broker demote ${id}`)
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const write = producer.send({ topic: 'orders', value: 'x' })
     isDone = await Promise.race([demotion.then(() => true), write.then(() => false)])
     offsets.push((await write).offset)

@@ -95,7 +95,7 @@ async function typeLines(shell: string, setup: string, insertAll: string, lines:
   const chunks = child.stdout.setEncoding('utf8')[Symbol.asyncIterator]()
   const enter = async (keys: string) => {
     child.stdin.write(`${keys}\r`)
-    for (let output = ''; ; ) {
+    for (let output = ''; ;) {
       const { value, done } = await chunks.next()
       if (done) throw new Error(`${shell} exited after ${keys}: ${output}`)
       output += value

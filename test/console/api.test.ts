@@ -248,7 +248,7 @@ it('takes the record memory from a client that has stopped reading', async () =>
   await using producer = client.producer({ compression: 'zstd', batchSize: 16 << 20 })
   await producer.sendAll(Array(16_000).fill(record))
   const stalled = (await search('dense', superUser, {})).body!.getReader()
-  for (let bytes = 0; bytes < 1000; ) bytes += (await stalled.read()).value.length
+  for (let bytes = 0; bytes < 1000;) bytes += (await stalled.read()).value.length
   elapsedMs += 5000
   expect(await (await search('dense', superUser, { limit: 1 })).text()).toContain('event: end')
   await stalled.cancel().catch(() => {})

@@ -13,7 +13,7 @@ import {
   type Mechanism,
 } from '@naru/kafkajs'
 import { batchesOf, compressionOf, readBatchHeader } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
@@ -47,7 +47,7 @@ describe('without a broker', () => {
 
   it.each(['DefaultPartitioner', 'LegacyPartitioner'] as const)(
     '%s agrees with kafkajs',
-    (name) => {
+    async (name) => {
       const [actual, expected] = [libraries.new, libraries.old].map((library) =>
         library.Partitioners[name](),
       )
@@ -55,7 +55,7 @@ describe('without a broker', () => {
         fc.string({ unit: 'binary' }),
         fc.uint8Array({ maxLength: 99, size: 'max' }).map((bytes) => Buffer.from(bytes)),
       )
-      fc.assert(
+      await fc.assert(
         fc.property(keys, fc.integer({ min: 1, max: 99 }), (key, count) => {
           const partitionMetadata = range(count).map((partitionId) => ({ partitionId, leader: 1 }))
           const call = { topic: 't', partitionMetadata, message: { key, value: null } } as never

@@ -6,7 +6,7 @@ import {
   Kafka,
   type KafkaMessage,
 } from '@naru/kafkajs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
@@ -59,7 +59,7 @@ function count(consumer: Consumer, name: keyof Consumer['events']): () => number
 it('delivers every message in order under random pauses, failures and rebalances', async () => {
   const seed = Number(process.env['NARU_SEED'] ?? Date.now() % 2 ** 31)
   console.log(`seed ${seed}`)
-  const dice = fc.sample(fc.noBias(fc.nat(99)), { seed, numRuns: 997 })
+  const dice = await fc.sample(fc.noBias(fc.nat(99)), { seed, numRuns: 997 })
   let rolls = 0
   const chance = (percent: number) => (dice[rolls++ % dice.length] as number) < percent
   const { topic, consumer, send, committed } = await setUp(4)

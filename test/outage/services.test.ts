@@ -74,7 +74,7 @@ afterAll(() => resources.disposeAsync())
 
 /** Lets `durationMs` pass on the clock of the services. */
 async function pass(durationMs: number): Promise<void> {
-  for (const endMs = clock.monotonic() + durationMs; clock.monotonic() < endMs; ) {
+  for (const endMs = clock.monotonic() + durationMs; clock.monotonic() < endMs;) {
     await delay(step.realMs)
     clock.skip(step.skippedMs)
   }

@@ -1,5 +1,5 @@
 // Compares what the release build supplies to older runtimes with the built-ins of this one.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import * as builtIns from '../../dev/release/built-ins/index.ts'
 import * as json from '../../dev/release/built-ins/json.ts'
@@ -18,38 +18,48 @@ it('has every iterator helper', () => {
   expect(Object.keys(iteratorHelpers).sort()).toEqual(methodsOf(Iterator.prototype).sort())
 })
 
-it.each(Object.keys(iteratorHelpers))('%s reads and closes an iterator as the built-in', (name) => {
-  function observe(items: number[], n: number, run: (source: object, args: unknown[]) => unknown) {
-    const log: unknown[] = []
-    const source = Object.assign(items.values(), {
-      return: () => ({ done: true, value: void log.push('closed') }),
-    })
-    const callback = (...args: number[]) => {
-      log.push(args)
-      return name === 'flatMap' ? args : (args[0] as number) % (n + 1)
+it.each(Object.keys(iteratorHelpers))(
+  '%s reads and closes an iterator as the built-in',
+  async (name) => {
+    function observe(
+      items: number[],
+      n: number,
+      run: (source: object, args: unknown[]) => unknown,
+    ) {
+      const log: unknown[] = []
+      const source = Object.assign(items.values(), {
+        return: () => ({ done: true, value: void log.push('closed') }),
+      })
+      const callback = (...args: number[]) => {
+        log.push(args)
+        return name === 'flatMap' ? args : (args[0] as number) % (n + 1)
+      }
+      const initial = name === 'reduce' && (n > 2 || items.length === 0) ? [n] : []
+      const result = run(source, name === 'take' || name === 'drop' ? [n] : [callback, ...initial])
+      return { result: typeof result === 'object' ? [...(result as unknown[])] : result, log }
     }
-    const initial = name === 'reduce' && (n > 2 || items.length === 0) ? [n] : []
-    const result = run(source, name === 'take' || name === 'drop' ? [n] : [callback, ...initial])
-    return { result: typeof result === 'object' ? [...(result as unknown[])] : result, log }
-  }
-  fc.assert(
-    fc.property(numbers, fc.nat(5), (items, n) => {
-      expect(
-        observe(items, n, (source, args) => call(iteratorHelpers, name, source, ...args)),
-      ).toEqual(observe(items, n, (source, args) => call(source, name, ...args)))
-    }),
-  )
-})
+    await fc.assert(
+      fc.property(numbers, fc.nat(5), (items, n) => {
+        expect(
+          observe(items, n, (source, args) => call(iteratorHelpers, name, source, ...args)),
+        ).toEqual(observe(items, n, (source, args) => call(source, name, ...args)))
+      }),
+    )
+  },
+)
 
-it.each(Object.keys(setMethods))('%s of a set has the result and order of the built-in', (name) => {
-  const listed = (result: unknown) => (result instanceof Set ? [...result] : result)
-  fc.assert(
-    fc.property(numbers, numbers, (a, b) => {
-      const [set, other] = [new Set(a), new Map(b.map((key) => [key, 'value']))]
-      expect(listed(call(setMethods, name, set, other))).toEqual(listed(call(set, name, other)))
-    }),
-  )
-})
+it.each(Object.keys(setMethods))(
+  '%s of a set has the result and order of the built-in',
+  async (name) => {
+    const listed = (result: unknown) => (result instanceof Set ? [...result] : result)
+    await fc.assert(
+      fc.property(numbers, numbers, (a, b) => {
+        const [set, other] = [new Set(a), new Map(b.map((key) => [key, 'value']))]
+        expect(listed(call(setMethods, name, set, other))).toEqual(listed(call(set, name, other)))
+      }),
+    )
+  },
+)
 
 it('escapes a regular expression as the built-in', () => {
   const characters = Array.from({ length: 0x10000 }, (_, code) => String.fromCharCode(code))
@@ -98,7 +108,7 @@ describe('JSON', () => {
     ),
   )
 
-  it('revives numbers with their source, and writes raw text, as the built-in', () => {
+  it('revives numbers with their source, and writes raw text, as the built-in', async () => {
     function observe({ parse, stringify, rawJSON }: typeof json, text: string) {
       const keys: string[] = []
       const revived = parse(text, (key, value, { source = '' }) => {
@@ -108,7 +118,7 @@ describe('JSON', () => {
       const replacer = (_: string, value: unknown) => (value === true ? rawJSON('"$&"') : value)
       return [keys, stringify(revived), stringify(revived, replacer, 2), stringify(parse(text))]
     }
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         expect(observe(json, text)).toEqual(observe(native, text))
       }),

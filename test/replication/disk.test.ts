@@ -101,7 +101,7 @@ it.for([
     }
     await eventually('the first write succeeds', async () => (await write()) || undefined)
     // Writes resume after the first disk has filled, until the second does.
-    for (let failures = 0; failures < 6; ) {
+    for (let failures = 0; failures < 6;) {
       failures = (await write()) ? 0 : failures + 1
       if (failures > 0) await setTimeout(1_000)
     }

@@ -12,7 +12,7 @@ import { type Client, type ConnectOptions, connect, securityOptions } from '@nar
 import { leasePorts } from '@naru/launcher'
 import type { Acl } from '@naru/model'
 import { readKeyMaterial, subjectOf } from '@naru/platform/tls'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { hasJavaTools } from '../support/java-tools.ts'
 import { TestPki } from '../support/test-pki.ts'
@@ -22,9 +22,8 @@ import { attributeTypes, certificateOf, nameOf, names } from './subjects.ts'
 const pki = new TestPki()
 const path = (name: string) => join(pki.directory, name)
 const seed = Number(process.env['NARU_SEED'] ?? Date.now() % 2 ** 31)
-const certificates = fc
-  .sample(names, { numRuns: 300, seed })
-  .map((name) => certificateOf(pki, name))
+const subjects = await fc.sample(names, { numRuns: 300, seed })
+const certificates = subjects.map((name) => certificateOf(pki, name))
 
 afterAll(() => pki[Symbol.dispose]())
 

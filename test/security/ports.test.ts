@@ -7,7 +7,7 @@ import { type Logger, silentLogger } from '@naru/base'
 import { resolveConfig } from '@naru/broker'
 import { startBroker } from '@naru/broker/node'
 import { leasePorts } from '@naru/launcher'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, expect, it } from 'vitest'
 import { TestPki } from '../support/test-pki.ts'
 
@@ -91,7 +91,7 @@ function configOf(setup: Setup, basePort: number) {
   )
 }
 
-it('gives each port the security of its listener, in any order, or rejects the config', () => {
+it('gives each port the security of its listener, in any order, or rejects the config', async () => {
   const property = fc.property(setups, (setup) => {
     const expected = modelOf(setup)
     for (const order of [setup.order, setup.order.toReversed()]) {
@@ -107,7 +107,7 @@ it('gives each port the security of its listener, in any order, or rejects the c
       else expect(resolve()).toEqual(expected)
     }
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 /** Resolves with whether the port serves one anonymous request of its protocol. */
@@ -161,7 +161,7 @@ it('serves a caller without credentials only where the config says so', async ()
   const sample = setups.filter(
     (setup) => setup.namedGrpc.length > 1 && modelOf(setup) !== undefined,
   )
-  const property = fc.asyncProperty(sample, async (setup) => {
+  const property = fc.property(sample, async (setup) => {
     using lease = await leasePorts(portNames.length)
     const { basePort } = lease
     const logged: unknown[] = []

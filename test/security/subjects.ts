@@ -1,6 +1,6 @@
 /** Certificates with subjects that no issuing tool would let a test choose. */
 import { createPublicKey, sign, X509Certificate } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { TestPki } from '../support/test-pki.ts'
 
 function der(tag: number, ...parts: Buffer[]): Buffer {

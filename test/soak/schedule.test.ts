@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Schedule, type Target, type Turn } from './schedule.ts'
 
@@ -22,7 +22,7 @@ function runAll(targets: readonly FakeTarget[], budgetSeconds: number) {
 const totalOf = (turns: readonly Turn<Target>[]) =>
   turns.reduce((sum, { seconds }) => sum + seconds, 0)
 
-it('uses the budget, and shares it equally, to within one run', () => {
+it('uses the budget, and shares it equally, to within one run', async () => {
   const costs = fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1, maxLength: 50 })
   const property = fc.property(costs, fc.integer({ min: 1, max: 30_000 }), (costs, budget) => {
     const targets = costs.map((minSeconds, index) => ({ name: String(index), minSeconds }))
@@ -33,7 +33,7 @@ it('uses the budget, and shares it equally, to within one run', () => {
     const beforeLastRun = byTarget.map((runs) => totalOf(runs.slice(0, -1)))
     expect(Math.max(...beforeLastRun)).toBeLessThanOrEqual(Math.min(...byTarget.map(totalOf)))
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 it('runs every target once, in order, before it repeats one', () => {

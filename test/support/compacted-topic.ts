@@ -184,7 +184,7 @@ function newProducerId(driver: BrokerDriver): Promise<bigint> {
 /** Fetches in a loop, because a response covers at most one segment. */
 async function countMarks(driver: BrokerDriver, topic: string): Promise<number> {
   let marks = 0
-  for (let fetchOffset = 0n; ; ) {
+  for (let fetchOffset = 0n; ;) {
     const { responses } = await driver.requestRaw(apis.fetch, 12, fetch([{ topic, fetchOffset }]))
     const batches = [...batchesOf(responses[0]?.partitions[0]?.records ?? Buffer.alloc(0))]
     const last = batches.at(-1)

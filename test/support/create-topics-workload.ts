@@ -105,7 +105,7 @@ export class CreateTopicsWorkload implements AsyncDisposable {
     for (let number = 0; this.#isRunning; brokerIndex++) {
       const broker = this.#brokers[brokerIndex % this.#brokers.length] as ClusterBroker
       await using client = new WireClient(broker.bootstrap, { requestTimeoutMs })
-      for (let isConnected = true; isConnected && this.#isRunning; ) {
+      for (let isConnected = true; isConnected && this.#isRunning;) {
         const creation = this.#begin(`${prefix}-${index}-${number++}`)
         isConnected = await this.#create(client, creation)
         const isAcknowledged = creation.outcome.kind === 'acknowledged'

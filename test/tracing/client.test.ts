@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { type Client, connect, defineTopic } from '@naru/client'
 import { defaultBootstrap } from '@naru/model'
 import { context, propagation, SpanKind, SpanStatusCode } from '@opentelemetry/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { programOf, scratchDirectory } from '../docs/programs.ts'
@@ -300,9 +300,8 @@ it('forwards records with hostile headers, each with one valid traceparent', asy
   )
   const key = fc.constantFrom('traceparent', 'tracestate', 'baggage', '__proto__', '')
   const seed = Number(process.env['NARU_SEED'] ?? 1)
-  const records = fc
-    .sample(fc.array(fc.record({ key, value })), { seed, numRuns: 200 })
-    .map((headers) => ({ topic, value: 'v', headers }))
+  const samples = await fc.sample(fc.array(fc.record({ key, value })), { seed, numRuns: 200 })
+  const records = samples.map((headers) => ({ topic, value: 'v', headers }))
   await client.producer().sendAll(records)
   await using spans = new RecordedSpans()
   const producer = client.producer()

@@ -41,7 +41,7 @@ const tally = new Tally()
 // A scenario with native types counts for one target only, so the others need more seeds.
 const missingFor = ({ source, targets }: (typeof pairs)[number]) =>
   count - Math.min(...targets.map((target) => tally.scenarios(source, target)))
-for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0); ) {
+for (let seed = firstSeed; pairs.some((pair) => missingFor(pair) > 0);) {
   if (seed > firstSeed) console.log(tally.outcomes)
   const wanted = count === 1 ? 1 : Math.ceil(Math.max(...pairs.map(missingFor)) * 1.4) + 5
   const length = Math.min(wanted, seedsPerRound - (seed % seedsPerRound))

@@ -231,7 +231,7 @@ const faults: Record<
 /** Compares each copy after its last record. */
 async function compare({ pipelines, settings }: Round, copies: () => Copy[], prefix: string) {
   const differences = new Map<Copy, string | undefined>()
-  for (let lastMoveMs = performance.now(); ; ) {
+  for (let lastMoveMs = performance.now(); ;) {
     const moved = await pipelines.settle()
     const settledMs = performance.now()
     if (moved.size > 0) lastMoveMs = settledMs

@@ -217,7 +217,7 @@ async function readUntil(
   differences: () => string[],
 ): Promise<void> {
   let hasRestarted = false
-  for (let idle = 0; differences().length > 0 && idle < 60; ) {
+  for (let idle = 0; differences().length > 0 && idle < 60;) {
     const records = (await source.next())?.records ?? []
     apply(records)
     idle = records.length === 0 ? idle + 1 : 0

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { ConnectRecord } from '@naru/connect-api'
 import type { SourceDriver } from '@naru/connect-api/testing'
 import { Temporal } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { roundCount, seed } from '../../support/run-length.ts'
 import { insertIds, range, type Struct, type TestDatabase } from './test-database.ts'
@@ -54,7 +54,7 @@ export function pollingScenarios(
         end: fc.constantFrom('COMMIT', 'COMMIT', 'COMMIT', 'ROLLBACK'),
       })
       const numRuns = roundCount({ short: 60, extended: 1000 })
-      const plans = fc.sample(transaction, { seed, numRuns })
+      const plans = await fc.sample(transaction, { seed, numRuns })
       // Outlasts the second that a timestamp must age.
       plans.unshift({ rows: 1, idleMs: 0, holdMs: 1800, end: 'COMMIT' })
       const writers = range(6).map(async () => {

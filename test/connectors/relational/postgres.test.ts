@@ -113,7 +113,7 @@ describe('PostgresSource', () => {
     await source.read(1)
     await db.sql(insertIds('other', [1]))
     const [end] = await db.sql("SELECT pg_current_wal_flush_lsn() - '0/0' AS lsn")
-    for (let lsn = 0; lsn < Number(end?.['lsn']); ) {
+    for (let lsn = 0; lsn < Number(end?.['lsn']);) {
       lsn = Number((await source.next())?.offsets?.[0]?.offset?.['lsn'] ?? 0)
     }
     expect(await confirmed()).toBe(stored())

@@ -1,7 +1,7 @@
 /** Incremental snapshots, transaction metadata and snapshot overrides, on both databases. */
 import type { ConnectRecord, Logger } from '@naru/connect-api'
 import type { SourceDriver } from '@naru/connect-api/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { roundCount, seed } from '../../support/run-length.ts'
 import {
@@ -54,7 +54,7 @@ export async function withSignals(db: TestDatabase, tables: string, config: Conf
   const complete = async (from: SourceDriver = source, count = 1) => {
     const completed = () => logs.filter(({ event }) => event === 'incremental-snapshot-completed')
     const records: ConnectRecord[] = []
-    for (const target = completed().length + count; completed().length < target; ) {
+    for (const target = completed().length + count; completed().length < target;) {
       records.push(...((await from.next())?.records ?? []))
     }
     return records.filter(({ topic }) => topic === db.topic('t'))
@@ -87,11 +87,8 @@ export function signalScenarios(
     let isWriting = true
     const writers = range(3).map(async (writer) => {
       const sql = await db.session()
-      for (const id of fc.sample(fc.nat(size), {
-        seed: seed + writer,
-        numRuns: 20_000,
-        unbiased: true,
-      })) {
+      const options = { seed: seed + writer, numRuns: 20_000 }
+      for (const id of await fc.sample(fc.noBias(fc.nat(size)), options)) {
         if (!isWriting) return
         await sql(
           id % 17 === 0
@@ -102,7 +99,7 @@ export function signalScenarios(
     })
     const copy = new Map<unknown, unknown>()
     const read: unknown[] = []
-    for (let restartAt = 1; !copy.has(0); ) {
+    for (let restartAt = 1; !copy.has(0);) {
       const records = (await source.next())?.records ?? []
       for (const record of records.filter(({ topic }) => topic === db.topic('t'))) {
         if (record.value.value === null) continue

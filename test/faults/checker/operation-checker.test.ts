@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../support/sources.ts'
 import type { Anomaly } from './finding.ts'
@@ -131,11 +131,11 @@ const corruptions: readonly [Anomaly, (log: string[], index: number) => void][] 
   ['rejected', (log, index) => log.splice(index, 0, 'w2:0')],
 ]
 
-it.each(corruptions)('detects %s records at any offset', (error, corrupt) => {
+it.each(corruptions)('detects %s records at any offset', async (error, corrupt) => {
   const lengthAndIndex = fc
     .integer({ min: 2, max: 30 })
     .chain((length) => fc.tuple(fc.constant(length), fc.nat(length - 2)))
-  fc.assert(
+  await fc.assert(
     fc.property(lengthAndIndex, ([length, index]) => {
       const log = Array.from({ length }, (_, offset) => `w:${offset}`)
       const written = log.map((_, offset) => send(offset, offset))

@@ -50,12 +50,7 @@ export interface Source {
  * - `deleted`: it is among the first of its phase, and is deleted before it is read.
  */
 export type Anomaly =
-  | 'deleted'
-  | 'straggler'
-  | 'slow clock'
-  | 'fast clock'
-  | 'future clock'
-  | 'unfit value'
+  'deleted' | 'straggler' | 'slow clock' | 'fast clock' | 'future clock' | 'unfit value'
 
 export interface Event {
   readonly source: Source

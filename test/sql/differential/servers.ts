@@ -123,7 +123,7 @@ class ServedCase {
     const { sink } = await planQuery(query, workload, this.#placement)
     const deadline = performance.now() + resultTimeoutMs
     let problem: string | undefined
-    for (let matches = 0; matches < 2 && performance.now() < deadline; ) {
+    for (let matches = 0; matches < 2 && performance.now() < deadline;) {
       await sleep(pollIntervalMs)
       const records = client.consume(this.#renamed(sink.topic), {
         from: 'earliest',

@@ -14,7 +14,7 @@ export async function recordDay(client: Client, endMs: number): Promise<void> {
   await using producer = client.producer({ allowAutoTopicCreation: false, lingerMs: 50 })
   const fineMs = endMs - hourMs - (endMs % 300_000)
   const sends: Promise<unknown>[] = []
-  for (let atMs = fineMs - 23 * hourMs; atMs < endMs; ) {
+  for (let atMs = fineMs - 23 * hourMs; atMs < endMs;) {
     const stepMs = atMs < fineMs ? 300_000 : 10_000
     const frame = frameAt(atMs, stepMs, (endMs - atMs) / minuteMs)
     const record = { topic: trendTopic, key: `${atMs}`, value: JSON.stringify(frame) }

@@ -376,13 +376,7 @@ export interface OffsetChange {
 
 /** `stopped` follows a planned stop, and `down` a failure. `unknown` precedes the first event. */
 export type BrokerPhase =
-  | 'unknown'
-  | 'starting'
-  | 'active'
-  | 'demoted'
-  | 'stopping'
-  | 'stopped'
-  | 'down'
+  'unknown' | 'starting' | 'active' | 'demoted' | 'stopping' | 'stopped' | 'down'
 
 /** Each list is in time order, and an entry lasts until the next. The first starts at 0. */
 export interface BrokerTrack {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Definition, matches, selectsTopic, withoutTopics, withTopics } from './definition.ts'
 
@@ -12,9 +12,9 @@ const all: Definition = {
   groups: [],
 }
 
-it('matches patterns like the equivalent regular expression', () => {
+it('matches patterns like the equivalent regular expression', async () => {
   const text = (...units: string[]) => fc.string({ unit: fc.constantFrom(...units), maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(text('a', 'b', '*'), text('a', 'b'), (pattern, name) => {
       const expected = new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(name)
       expect(matches(pattern, name)).toBe(expected)

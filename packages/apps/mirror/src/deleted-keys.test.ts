@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { findDeletedKeys, type KeyedRecord, type ReadLog } from './deleted-keys.ts'
 
@@ -44,7 +44,7 @@ it('does not report the records that retention has deleted', async () => {
 
 it('finds the same keys however few fit in memory', async () => {
   const words = fc.array(fc.stringMatching(/^-?[a-p]$/), { size: 'medium' })
-  const property = fc.asyncProperty(
+  const property = fc.property(
     words,
     words,
     fc.integer({ min: 1, max: 20 }),

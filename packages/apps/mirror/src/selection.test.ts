@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { matches, selectsTopic } from './definition.ts'
 import { rejectRegularExpressions, selectionWarnings } from './selection.ts'
@@ -36,11 +36,11 @@ it('warns about a wildcard that matches nothing', () => {
   ).toEqual([expect.stringContaining('Pattern oders-* matches no source topic')])
 })
 
-it('either selects a topic that a pattern matches, or names it in a warning', () => {
+it('either selects a topic that a pattern matches, or names it in a warning', async () => {
   const text = (...units: string[]) =>
     fc.string({ unit: fc.constantFrom(...units), minLength: 1, maxLength: 3 })
   const patterns = fc.array(text('a', '_', '*'), { maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(patterns, patterns, text('a', '_'), (topics, excludedTopics, topic) => {
       fc.pre(topics.some((pattern) => matches(pattern, topic)))
       const definition = { topics, excludedTopics }

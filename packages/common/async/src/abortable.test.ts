@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { abortable, unlessAborted } from './abortable.ts'
 
@@ -9,7 +9,7 @@ const outcomeOf = (promise: Promise<unknown>) => promise.catch((error) => `threw
 it('settles with whichever of the work and the signal comes first', async () => {
   const orders = fc.shuffledSubarray(['resolve', 'reject', 'abort'] as const, { minLength: 3 })
   await fc.assert(
-    fc.asyncProperty(orders, async (order) => {
+    fc.property(orders, async (order) => {
       const work = Promise.withResolvers<string>()
       const controller = new AbortController()
       const { signal } = controller

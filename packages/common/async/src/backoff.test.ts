@@ -1,5 +1,5 @@
 import type { Clock } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Backoff, retry } from './backoff.ts'
 
@@ -51,7 +51,7 @@ describe('retry', () => {
   it('ends with the first outcome that is final or exceeds the retries', async () => {
     const scripts = fc.array(fc.constantFrom('transient', 'transient', 'transient', 'fatal'))
     await fc.assert(
-      fc.asyncProperty(scripts, fc.nat(6), async (failures, maxRetries) => {
+      fc.property(scripts, fc.nat(6), async (failures, maxRetries) => {
         const { clock, delays } = recordingClock()
         let attempts = 0
         const attempt = async () => {

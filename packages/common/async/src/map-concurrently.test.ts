@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { mapConcurrently } from './map-concurrently.ts'
 
@@ -9,7 +9,7 @@ it('bounds the running tasks, and settles only when none is running', async () =
     stopsOnFailure: fc.boolean(),
   })
   await fc.assert(
-    fc.asyncProperty(fc.scheduler(), inputs, async (scheduler, input) => {
+    fc.property(fc.scheduler(), inputs, async (scheduler, input) => {
       const { fails, concurrency, stopsOnFailure } = input
       const ids = [...fails.keys()]
       const started: number[] = []

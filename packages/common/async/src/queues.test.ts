@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { KeyedQueue } from './keyed-queue.ts'
 import { SerialQueue } from './serial-queue.ts'
@@ -27,7 +27,7 @@ const inSequence = (ids: readonly number[]) => ids.flatMap((id) => [`start ${id}
 describe('SerialQueue', () => {
   it('runs tasks one at a time, in order, and none after a failure that stops it', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.scheduler(),
         fc.array(endings),
         fc.boolean(),
@@ -66,7 +66,7 @@ describe('KeyedQueue', () => {
   it('runs the tasks of each key one at a time, in order, whenever they arrive', async () => {
     const submissions = fc.array(fc.record({ key: fc.nat(2), ending: endings }))
     await fc.assert(
-      fc.asyncProperty(fc.scheduler(), submissions, async (scheduler, tasks) => {
+      fc.property(fc.scheduler(), submissions, async (scheduler, tasks) => {
         const queue = new KeyedQueue<number>()
         const logs: string[][] = [[], [], []]
         const outcomes: Promise<unknown>[] = []

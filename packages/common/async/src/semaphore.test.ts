@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Semaphore } from './semaphore.ts'
 
@@ -11,7 +11,7 @@ it('grants in FIFO order, as soon as a request fits or nothing is held', async (
     { maxLength: 40, size: 'max' },
   )
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 10 }), steps, async (capacity, steps) => {
+    fc.property(fc.integer({ min: 1, max: 10 }), steps, async (capacity, steps) => {
       const semaphore = new Semaphore(capacity)
       const waiting: { readonly weight: number }[] = []
       const held: number[] = []

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { backoffMs } from './backoff.ts'
 
 const policies = fc.record({ initialMs: fc.nat(1000), maxMs: fc.nat(100_000) })
 
-it('doubles the delay up to the maximum, after any number of failures', () => {
-  fc.assert(
+it('doubles the delay up to the maximum, after any number of failures', async () => {
+  await fc.assert(
     fc.property(policies, (policy) => {
       let expectedMs = Math.min(policy.initialMs, policy.maxMs)
       for (const failures of [...Array(20).keys(), 1024, Infinity]) {

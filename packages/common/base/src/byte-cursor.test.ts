@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ByteReader, DecodeError } from './byte-reader.ts'
 import { ByteWriter } from './byte-writer.ts'
 
-it('ByteReader and ByteWriter round-trip values across buffer growth', () => {
+it('ByteReader and ByteWriter round-trip values across buffer growth', async () => {
   const values = fc.array(
     fc.record({
       int32: fc.integer(),
@@ -14,7 +14,7 @@ it('ByteReader and ByteWriter round-trip values across buffer growth', () => {
       bytes: fc.uint8Array({ maxLength: 3_000 }),
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(values, (list) => {
       const writer = new ByteWriter(4)
       for (const value of list) {

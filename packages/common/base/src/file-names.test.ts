@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { escapeFileName, unescapeFileName } from './file-names.ts'
 
@@ -10,8 +10,8 @@ it('keeps portable names, and appends a fixed hash to others', () => {
   expect(escapeFileName('ORDERS-0')).toBe('ORDERS-0~9959a333be9fa3259809543ec1cc3953')
 })
 
-it('gives different names different files where case and Unicode forms are folded', () => {
-  fc.assert(
+it('gives different names different files where case and Unicode forms are folded', async () => {
+  await fc.assert(
     fc.property(fc.array(names, { minLength: 100 }), (chosen) => {
       const all = [...new Set([...chosen, ...chosen.map(escapeFileName)])]
       const files = all.map((name) => escapeFileName(name).normalize().toLowerCase())
@@ -20,8 +20,8 @@ it('gives different names different files where case and Unicode forms are folde
   )
 })
 
-it('returns one path component that every file system accepts', () => {
-  fc.assert(
+it('returns one path component that every file system accepts', async () => {
+  await fc.assert(
     fc.property(names, (name) => {
       expect(escapeFileName(name)).toMatch(/^(?!nul(\.|$))[\w.~-]{0,254}[\w-]$/)
     }),
@@ -29,10 +29,10 @@ it('returns one path component that every file system accepts', () => {
   )
 })
 
-it('recovers a name whose characters were kept, and never a wrong one', () => {
+it('recovers a name whose characters were kept, and never a wrong one', async () => {
   for (const name of ['orders', 'query.CTAS_TOTALS_1'])
     expect(unescapeFileName(escapeFileName(name))).toBe(name)
-  fc.assert(
+  await fc.assert(
     fc.property(names, (name) => {
       expect(unescapeFileName(escapeFileName(name)) ?? name).toBe(name)
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { DecodeError } from './byte-reader.ts'
 import { FrameSplitter } from './frame-splitter.ts'
@@ -9,8 +9,8 @@ function framed(content: Uint8Array, headerBytes = 4): Buffer {
   return Buffer.concat([header, content])
 }
 
-test('push() yields the same frames regardless of chunk boundaries', () => {
-  fc.assert(
+test('push() yields the same frames regardless of chunk boundaries', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SharedLimit } from './shared-limit.ts'
 
@@ -24,9 +24,9 @@ it('gives the whole limit to anonymous callers, or to anyone with a share of 100
   expect([takeAll(limitOf(8), 'User:ANONYMOUS'), takeAll(limitOf(8, 100), 'a')]).toEqual([8, 8])
 })
 
-it('stays within its capacity, and leaves room beside any one principal', () => {
+it('stays within its capacity, and leaves room beside any one principal', async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom(...'abc'), fc.boolean()), { size: 'medium' })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 20 }), steps, (capacity, actions) => {
       const limit = limitOf(capacity)
       const leases: Disposable[] = []

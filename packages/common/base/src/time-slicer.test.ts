@@ -20,7 +20,7 @@ class FakeLoop {
   }
 
   runFor(durationMs: number): void {
-    for (const endMs = this.nowMs + durationMs; this.nowMs < endMs; ) this.tick()
+    for (const endMs = this.nowMs + durationMs; this.nowMs < endMs;) this.tick()
   }
 
   /** Keeps a new slicer busy with tasks that run steps of `stepMs` until they must yield. */

@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { TransientSet } from './transient-set.ts'
 
-it('behaves like Set', () => {
+it('behaves like Set', async () => {
   const step = fc.record({
     operation: fc.constantFrom('add', 'delete', 'clear'),
     member: fc.nat(3),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const [set, plain] = [new TransientSet<number>(), new Set<number>()]
       for (const { operation, member } of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { defaultDeadLetterTopic } from './group-config.ts'
 import { validateTopicName } from './topic-name.ts'
@@ -15,7 +15,7 @@ it('appends a hash to a name that is altered or taken', () => {
   expect(defaultDeadLetterTopic('a_b', 'x.', () => true)).toMatch(/^x\.a_b-[\da-f]{16}$/)
 })
 
-it('gives no two queues the same dead-letter topic or redrive topic', () => {
+it('gives no two queues the same dead-letter topic or redrive topic', async () => {
   const unit = fc.constantFrom(...'a_:주문', '\ud800', '\ud801', '.redriven', 'x'.repeat(118))
   const property = fc.property(fc.array(fc.string({ unit, minLength: 1, maxLength: 4 })), (ids) => {
     const imitations = ids.map((id) => defaultDeadLetterTopic(id).slice('dlq.'.length))
@@ -25,5 +25,5 @@ it('gives no two queues the same dead-letter topic or redrive topic', () => {
     expect(topics.flatMap((topic) => validateTopicName(topic) ?? [])).toEqual([])
     expect(new Set(topics).size).toBe(topics.length)
   })
-  fc.assert(property, { examples: [[['주문', '문주', 'a', 'a.redriven']]] })
+  await fc.assert(property, { examples: [[['주문', '문주', 'a', 'a.redriven']]] })
 })

@@ -6,15 +6,12 @@ import { normalizeTopicName, validateTopicName } from './topic-name.ts'
 
 type Timeout = 'assignment.interval.ms' | 'heartbeat.interval.ms' | 'session.timeout.ms'
 type DeliveryLimit =
-  | 'delivery.count.limit'
-  | 'partition.max.record.locks'
-  | 'record.lock.duration.ms'
+  'delivery.count.limit' | 'partition.max.record.locks' | 'record.lock.duration.ms'
 type Bound = '' | 'min.' | 'max.'
 
 /** The broker keys that supply the default and the bounds of a group config. */
 export type GroupBrokerKeyName =
-  | `group.consumer.${Bound}${Timeout}`
-  | `group.share.${Bound}${Timeout | DeliveryLimit}`
+  `group.consumer.${Bound}${Timeout}` | `group.share.${Bound}${Timeout | DeliveryLimit}`
 
 type BoundedName = `consumer.${Timeout}` | `share.${Timeout | DeliveryLimit}`
 export type GroupConfigName = BoundedName | (typeof standaloneKeys)[number]['name']

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { RE2JS, RE2JSException } from 're2js'
 import { expect, it } from 'vitest'
 import { compilePattern, quotePattern } from './compile.ts'
@@ -24,20 +24,20 @@ function programSize(pattern: string): number {
   }
 }
 
-it("bounds the size of RE2's program, whatever syntax surrounds a repeated group", () => {
+it("bounds the size of RE2's program, whatever syntax surrounds a repeated group", async () => {
   const property = fc.property(syntax, syntax, syntax, (before, inside, after) => {
     const pattern = `${before}(abcdefghijklmnopqrstuvwxyz${inside})${after}{50}`
     expect(programSize(pattern)).toBeLessThanOrEqual(3 * expandedSize(pattern))
   })
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
 })
 
-it('matches exactly the text that it has quoted', () => {
+it('matches exactly the text that it has quoted', async () => {
   const property = fc.property(fc.string(), fc.string(), (text, other) => {
     const pattern = compilePattern(quotePattern(text))
     expect([pattern.matches(text), pattern.matches(other)]).toEqual([true, other === text])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 it('builds no one-pass automaton for a large anchored pattern, and keeps its meaning', () => {

@@ -79,7 +79,7 @@ function split(pattern: string): string[] {
   const opening = /\((?:\?(?:<?[=!]|>|P?<\w+>|[\w-]*[:)]))?/y
   const next = new RegExp(tokens, 'ysu')
   const parts: string[] = []
-  for (let index = 0; index < pattern.length; ) {
+  for (let index = 0; index < pattern.length;) {
     const syntax = pattern[index] === '(' ? opening : next
     syntax.lastIndex = index
     const [token] = syntax.exec(pattern) as RegExpExecArray

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compileNamePattern, splitPatterns } from './name-pattern.ts'
 
@@ -32,7 +32,7 @@ const names = fc.array(fc.string({ unit: fc.constantFrom(...'abA.😀'), maxLeng
 it.each([
   ['lookahead', ['(?=', '(?!']],
   ['lookbehind', ['(?<=', '(?<!']],
-])('matches the same names as JavaScript, with %s', (_, openings) => {
+])('matches the same names as JavaScript, with %s', async (_, openings) => {
   const property = fc.property(
     patterns(openings),
     names,
@@ -45,7 +45,7 @@ it.each([
       )
     },
   )
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 it.each([

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { ByteReader, ByteWriter, DecodeError } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Api } from './api.ts'
 import { apis } from './apis/index.ts'
@@ -47,8 +47,8 @@ function decodes(decoder: Decoder, bytes: Uint8Array): boolean {
   }
 }
 
-test('every decoder returns a value or throws DecodeError for arbitrary bytes', () => {
-  fc.assert(
+test('every decoder returns a value or throws DecodeError for arbitrary bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       for (const decoder of decoders) decodes(decoder, bytes)
     }),
@@ -56,7 +56,7 @@ test('every decoder returns a value or throws DecodeError for arbitrary bytes', 
   )
 })
 
-test('every decoder returns a value or throws DecodeError for a corrupted message', () => {
+test('every decoder returns a value or throws DecodeError for a corrupted message', async () => {
   const overwritten = fc.record({
     position: fc.nat({ max: 2000 }),
     bytes: fc.oneof(
@@ -64,7 +64,7 @@ test('every decoder returns a value or throws DecodeError for a corrupted messag
       fc.constantFrom(...['ffffffff', '7fffffff', '80000000', 'ffffffff0f', '00'].map(fromHex)),
     ),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(overwritten, { minLength: 1, maxLength: 3 }), (changes) => {
       for (const decoder of decoders) {
         const message = Buffer.from(decoder.sample)
@@ -107,7 +107,7 @@ describe('round trips', () => {
     .map((id) => Buffer.from(id).toString('base64url'))
   const shortArray = { maxLength: 3 }
 
-  test('Produce request', () => {
+  test('Produce request', async () => {
     const request = fc.record({
       transactionalId: nullableText,
       acks: int16,
@@ -124,7 +124,7 @@ describe('round trips', () => {
         shortArray,
       ),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(request, (value) => {
         const writer = new ByteWriter(32 * 1024)
         apis.produce.encodeRequest(writer, 13, value)
@@ -134,7 +134,7 @@ describe('round trips', () => {
     )
   })
 
-  test('CreateTopics request, in every version', () => {
+  test('CreateTopics request, in every version', async () => {
     const request = fc.record({
       topics: fc.array(
         fc.record({
@@ -152,7 +152,7 @@ describe('round trips', () => {
       timeoutMs: int32,
       validateOnly: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(request, fc.integer({ min: 2, max: 7 }), (value, version) => {
         const writer = new ByteWriter(32 * 1024)
         apis.createTopics.encodeRequest(writer, version, value)
@@ -162,14 +162,14 @@ describe('round trips', () => {
     )
   })
 
-  test('InitProducerId response, in every version', () => {
+  test('InitProducerId response, in every version', async () => {
     const response = fc.record({
       throttleTimeMs: int32,
       errorCode: int16,
       producerId: int64,
       producerEpoch: int16,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(response, fc.integer({ min: 0, max: 5 }), (value, version) => {
         const writer = new ByteWriter()
         apis.initProducerId.encodeResponse(writer, version, value)

@@ -35,7 +35,7 @@ export function validateMirroredBatches(bytes: Buffer): Result<Buffer[]> {
   const batches: Buffer[] = []
   let first: BatchHeader | undefined
   let nextOffset: bigint | undefined
-  for (let position = 0; position < bytes.length; ) {
+  for (let position = 0; position < bytes.length;) {
     const remaining = bytes.length - position
     const size = remaining < batchHeaderBytes ? 0 : batchSizeAt(bytes, position)
     if (size < batchHeaderBytes || size > Math.min(remaining, maxBatchBytes))

@@ -160,7 +160,7 @@ function findMatches(
   const positions = new Uint16Array(1 << hashBits)
   const end = input.length - lastLiterals
   let start = 0
-  for (let position = 1; position < input.length - lastMatchMargin; ) {
+  for (let position = 1; position < input.length - lastMatchMargin;) {
     const word = view.getInt32(position, true)
     const hash = Math.imul(word, 0x9e3779b1) >>> (32 - hashBits)
     const candidate = positions[hash] as number

@@ -1,6 +1,6 @@
 import zlib from 'node:zlib'
 import { DecodeError } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as lz4 from 'lz4-napi'
 import * as snappy from 'snappy'
 import { describe, expect, it } from 'vitest'
@@ -39,20 +39,20 @@ describe.each([
     nativeDecompress: (block: Buffer, size: number) => lz4.uncompressSync(withSize(block, size)),
   },
 ])('$name without the addon', ({ compress, decompress, nativeCompress, nativeDecompress }) => {
-  it('exchanges blocks with the addon', () => {
+  it('exchanges blocks with the addon', async () => {
     const examples: [Buffer][] = [[Buffer.alloc(64 << 10)], [Buffer.alloc(13)]]
     const property = fc.property(inputs, (input) => {
       expect(nativeDecompress(compress(input), input.length).equals(input)).toBe(true)
       expect(decompress(nativeCompress(input), input.length).equals(input)).toBe(true)
     })
-    fc.assert(property, { examples })
+    await fc.assert(property, { examples })
   })
 
   it('compresses', () => {
     expect(compress(Buffer.alloc(10_000, 'tea ')).length).toBeLessThan(600)
   })
 
-  it('reads a damaged block as the addon does, or rejects it', () => {
+  it('reads a damaged block as the addon does, or rejects it', async () => {
     const property = fc.property(inputs, fc.nat(), fc.nat(255), (input, position, byte) => {
       const block = Buffer.from(nativeCompress(input))
       // Leaves Snappy's declared size, which the caller checks.
@@ -67,24 +67,24 @@ describe.each([
       }
       expect(nativeDecompress(block, input.length).equals(output)).toBe(true)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 })
 
 describe('the size of an LZ4 block', () => {
-  it('is that of its content', () => {
+  it('is that of its content', async () => {
     const property = fc.property(inputs, (input) => {
       expect(lz4BlockSize(lz4.compressSync(input).subarray(4))).toBe(input.length)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
-  it('is bounded for any bytes', () => {
+  it('is bounded for any bytes', async () => {
     const bytes = fc.array(fc.oneof(fc.nat(255), fc.constantFrom(0, 0x0f, 0xf0, 0xff)))
     const property = fc.property(bytes, (block) => {
       expect(lz4BlockSize(Buffer.from(block))).toBeLessThanOrEqual(255 * block.length)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 })
 

@@ -1,5 +1,5 @@
 import zlib from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { readBatchHeader } from './batch-header.ts'
 import { compressionTypes, decompress } from './compression.ts'
@@ -20,13 +20,13 @@ const record = fc.record({
   timestamp: fc.bigInt({ min: 0n, max: 2n ** 50n }),
 })
 
-it('encodeBatch() and recordsOf() round-trip with every codec', () => {
+it('encodeBatch() and recordsOf() round-trip with every codec', async () => {
   const input = fc.tuple(
     fc.array(record, { minLength: 1, maxLength: 20 }),
     fc.constantFrom(...compressionTypes),
     fc.bigInt({ min: 0n, max: 2n ** 60n }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(input, ([records, compression, baseOffset]) => {
       const batch = encodeBatch(records, { compression, baseOffset })
       const decoded = [...recordsOf(batch)]
@@ -38,7 +38,7 @@ it('encodeBatch() and recordsOf() round-trip with every codec', () => {
   )
 })
 
-it('a copy keeps the bytes of a header name that is not UTF-8, unless it is renamed', () => {
+it('a copy keeps the bytes of a header name that is not UTF-8, unless it is renamed', async () => {
   const empty = { key: null, value: null, timestamp: 0n }
   const property = fc.property(fc.uint8Array({ minLength: 8, maxLength: 8 }), (name) => {
     const batch = encodeBatch([{ ...empty, headers: [{ key: 'xxxxxxxx', value: null }] }])
@@ -48,7 +48,7 @@ it('a copy keeps the bytes of a header name that is not UTF-8, unless it is rena
     const headers = records[0]!.headers.map((header) => ({ ...header, key: 'renamed' }))
     expect(recordsOf(encodeBatch([{ ...empty, headers }]))[0]?.headers[0]?.key).toBe('renamed')
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 it('recompressBatch() keeps offsets and producer', () => {

@@ -1,5 +1,5 @@
 import { DecodeError } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { batchHeaderBytes, readBatchHeader } from './batch-header.ts'
 import { slicesOf } from './codec.ts'
@@ -14,7 +14,7 @@ const record = fc.record({
   timestamp: fc.bigInt(0n, 2n ** 50n),
 })
 
-it('copies the selected records, wherever the chunks end', () => {
+it('copies the selected records, wherever the chunks end', async () => {
   const input = [fc.array(record, { minLength: 1 }), fc.integer({ min: 1, max: 300 })] as const
   const property = fc.property(...input, fc.nat(1023), (records, chunkBytes, mask) => {
     const batch = encodeBatch(records)
@@ -29,7 +29,7 @@ it('copies the selected records, wherever the chunks end', () => {
     selector.end()
     expect(selected).toEqual(recordsOf(batch).filter((_, index) => includes(index)))
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 it('rejects a truncated record', () => {

@@ -89,7 +89,7 @@ export function* sliceChunksOf(
   }
   const reader = new RecordReader(contentOf(bytes, header, maxBytes))
   const fromDelta = Number(fromOffset - header.baseOffset)
-  for (let remaining = header.recordCount; remaining > 0; ) {
+  for (let remaining = header.recordCount; remaining > 0;) {
     const slices: RecordSlice[] = []
     for (; remaining > 0 && slices.length < maxRecords; remaining--) {
       reader.next()

@@ -1,6 +1,6 @@
 import { crc32c } from '@naru/base'
 import { errorOf } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { assembleBatch, batchHeaderBytes, readBatchHeader } from './batch-header.ts'
 import { checkFraming, compress, compressionTypes, decompress } from './compression.ts'
@@ -228,15 +228,15 @@ describe('validateBatch()', () => {
     )
   })
 
-  it('never throws for arbitrary bytes', () => {
+  it('never throws for arbitrary bytes', async () => {
     const anyBytes = fc.uint8Array({ maxLength: 300 })
     const mutated = fc.tuple(fc.nat(), fc.nat(255), fc.constantFrom(...compressionTypes))
-    fc.assert(
+    await fc.assert(
       fc.property(anyBytes, (bytes) => {
         expect(validateBatch(Buffer.from(bytes), rules)).toBeDefined()
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(mutated, ([position, byte, compression]) => {
         const batch = encodeBatch(threeRecords, { compression })
         batch[21 + (position % (batch.length - 21))] = byte

@@ -1,6 +1,6 @@
 import zlib from 'node:zlib'
 import { DecodeError } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, expect, it, vi } from 'vitest'
 import { DecompressionLimitError } from './codec.ts'
 import { compress, decompress } from './compression.ts'
@@ -42,12 +42,12 @@ it.each(['gzip', 'zstd'] as const)("%s leaves no output with Node's stream", (ty
   }
 })
 
-it('gzip of any small size can be read with the default window', () => {
+it('gzip of any small size can be read with the default window', async () => {
   const property = fc.property(fc.nat(40_000), (size) => {
     const content = numbers(10_000).subarray(0, size)
     expect(zlib.gunzipSync(compress('gzip', content)).equals(content)).toBe(true)
   })
-  fc.assert(property, { examples: [[0], [250], [251]] })
+  await fc.assert(property, { examples: [[0], [250], [251]] })
 })
 
 it.each([0, 999, 1_001, 2 ** 32 - 1])('rejects 1,000 bytes that are declared as %i', (size) => {

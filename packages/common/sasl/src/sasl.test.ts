@@ -1,7 +1,7 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import type { Cryptography } from '@naru/base'
 import { isError, type Result } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatJaas, loadJaasFile, parseJaas } from './jaas.ts'
 import { decodeBearer, encodeBearer } from './oauthbearer.ts'
@@ -83,12 +83,12 @@ describe('SCRAM', () => {
     expect(isError(server.receive(Buffer.from(proof)))).toBe(true)
   })
 
-  it('rejects arbitrary proofs', () => {
+  it('rejects arbitrary proofs', async () => {
     const property = fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       const forged = proof.replace(/,p=.*/, `,p=${Buffer.from(bytes).toString('base64')}`)
       return isError(exchange().server.receive(Buffer.from(forged)))
     })
-    fc.assert(property, { numRuns: 20 })
+    await fc.assert(property, { numRuns: 20 })
   })
 
   it('makes the client reject a forged signature, a foreign nonce and a weak iteration count', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   checkCompatibility,
@@ -113,22 +113,25 @@ describe('mutated schemas', { timeout: 60_000 }, () => {
     }
   }
 
-  it.each(schemaTypes)('are rejected or have stable, equivalent texts in %s', (schemaType) => {
-    const original = parseSchema({ schemaType, schema: samples[schemaType] })
-    const tokens = samples[schemaType].match(/"[^"]*"|\w+|\S/g)!
-    const print = (list: string[]) => list.join(schemaType === 'PROTOBUF' ? ' ' : '')
-    fc.assert(
-      fc.property(edits, (changes) =>
-        expectRejectedOrStable(original, print(mutate(tokens, changes))),
-      ),
-      runs,
-    )
-  })
+  it.each(schemaTypes)(
+    'are rejected or have stable, equivalent texts in %s',
+    async (schemaType) => {
+      const original = parseSchema({ schemaType, schema: samples[schemaType] })
+      const tokens = samples[schemaType].match(/"[^"]*"|\w+|\S/g)!
+      const print = (list: string[]) => list.join(schemaType === 'PROTOBUF' ? ' ' : '')
+      await fc.assert(
+        fc.property(edits, (changes) =>
+          expectRejectedOrStable(original, print(mutate(tokens, changes))),
+        ),
+        runs,
+      )
+    },
+  )
 
-  it('are rejected or have stable, equivalent texts as descriptors', () => {
+  it('are rejected or have stable, equivalent texts as descriptors', async () => {
     const original = parseSchema({ schemaType: 'PROTOBUF', schema: samples.PROTOBUF })
     const bytes = [...Buffer.from(formatSchema(original, 'serialized'), 'base64')]
-    fc.assert(
+    await fc.assert(
       fc.property(edits, (changes) =>
         expectRejectedOrStable(original, Buffer.from(mutate(bytes, changes)).toString('base64')),
       ),

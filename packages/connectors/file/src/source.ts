@@ -60,7 +60,7 @@ export const fileSource = defineSource({
       if (!stats.isFile()) throw new ConnectError(`${config.file} is not a regular file`)
       const inode = stats.ino
       let position = resumePosition(stored, inode)
-      for (let isRotated = false; !signal.aborted; ) {
+      for (let isRotated = false; !signal.aborted;) {
         const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
         const end = buffer.subarray(0, bytesRead).lastIndexOf(newline) + 1
         if (end === 0 && bytesRead === buffer.length) throw lineTooLong(config.file, position)
@@ -110,7 +110,7 @@ function* splitLines(
   maxLines: number,
 ): Generator<{ lines: string[]; bytes: number }> {
   const isValid = isUtf8(text)
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     const first = start
     const lines: string[] = []
     while (start < text.length && lines.length < maxLines) {

@@ -49,7 +49,7 @@ export class Framer {
 
   push(chunk: Buffer): Frame[] {
     const frames: Frame[] = []
-    for (let from = 0; from < chunk.length; ) {
+    for (let from = 0; from < chunk.length;) {
       const last = this.#scan(chunk, from)
       const part = chunk.subarray(from, last < 0 ? chunk.length : last + 1)
       from += part.length

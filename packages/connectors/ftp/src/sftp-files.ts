@@ -52,7 +52,7 @@ export class SftpFiles implements RemoteFiles {
     const subject = `Reading ${path}`
     const handle = await this.#attempt<Buffer>(subject, (sftp, done) => sftp.open(path, 'r', done))
     try {
-      for (let position = start; ; ) {
+      for (let position = start; ;) {
         const buffer = Buffer.allocUnsafe(chunkBytes)
         const length = await this.#attempt<number>(subject, (sftp, done) =>
           sftp.read(handle, buffer, 0, chunkBytes, position, done),

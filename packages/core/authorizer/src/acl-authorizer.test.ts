@@ -1,5 +1,5 @@
 import { type AccessRequest, type Acl, aclKey, decidingAcl, matchesAclFilter } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { AclAuthorizer } from './acl-authorizer.ts'
 import { AclIndex } from './acl-index.ts'
@@ -81,7 +81,7 @@ it.each<[Acl[], boolean]>([
   expect(authorizerOf(acls).authorizeAny(request)).toBe(expected)
 })
 
-it('decides like a scan of all ACLs after any additions and removals', () => {
+it('decides like a scan of all ACLs after any additions and removals', async () => {
   const name = fc.constantFrom('a', 'ab', 'abc', 'b', '*')
   const acl = fc.record({
     resourceName: name,
@@ -89,7 +89,7 @@ it('decides like a scan of all ACLs after any additions and removals', () => {
     principal: fc.constantFrom('User:alice', 'User:bob', 'User:*'),
     permission: fc.constantFrom('ALLOW', 'DENY'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(acl.map(allow), { size: 'medium' }), name, (toggled, resourceName) => {
       const authorizer = authorizerOf([], true)
       const acls = new Map<string, Acl>()
@@ -109,7 +109,7 @@ it('decides like a scan of all ACLs after any additions and removals', () => {
   )
 })
 
-it('finds an allowed resource exactly if there is one, after any additions and removals', () => {
+it('finds an allowed resource exactly if there is one, after any additions and removals', async () => {
   const operation = fc.constantFrom('READ', 'WRITE', 'DESCRIBE', 'ALL')
   const acl = fc.record({
     resourceName: fc.constantFrom('a', 'ab', 'b', '*'),
@@ -121,7 +121,7 @@ it('finds an allowed resource exactly if there is one, after any additions and r
   })
   const names = ['a', 'ab', 'b', '*', ''].flatMap((name) => [name, `${name}x`])
   const acls = fc.uniqueArray(acl.map(allow), { selector: aclKey, size: 'medium' })
-  fc.assert(
+  await fc.assert(
     fc.property(acls, fc.nat(20), operation, (added, keptCount, operation) => {
       const authorizer = authorizerOf(added)
       for (const each of added.slice(keptCount)) authorizer.remove({ ...each })

@@ -1,7 +1,7 @@
 // Property tests: the image invariants hold for any sequence of controller commands.
 
 import { isError } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { shutdownKinds } from './brokers/registration.ts'
 import type { Command } from './commands/commands.ts'
@@ -376,10 +376,10 @@ class InvariantChecker {
 
 it('partition and broker invariants hold for any command sequence', {
   timeout: 30_000,
-}, () => {
+}, async () => {
   let accepted = 0
   let partialBatches = 0
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.constantFrom(1, 1, 2, 100), (sequence, changesPerBatch) => {
       const simulation = new Simulation()
       const { cluster } = simulation
@@ -412,8 +412,8 @@ it('partition and broker invariants hold for any command sequence', {
   expect(partialBatches).toBeGreaterThan(5)
 })
 
-it('replaying on a clone never affects the original', () => {
-  fc.assert(
+it('replaying on a clone never affects the original', async () => {
+  await fc.assert(
     fc.property(steps, fc.nat(79), (sequence, position) => {
       const simulation = new Simulation()
       const { cluster } = simulation

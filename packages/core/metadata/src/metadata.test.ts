@@ -1,5 +1,5 @@
 import { isError, kafkaErrors } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { emptyImage, type MetadataImage } from './image.ts'
 import { imageRecords } from './records/image-records.ts'
@@ -131,13 +131,13 @@ it('decideTopicConfig() canonicalizes values and ignores deletion of unknown key
   expect(errorOf(change('', 'retention.ms', '1'))).toBe('INVALID_REQUEST')
 })
 
-it('replaying encoded records reproduces the image for any command sequence', () => {
+it('replaying encoded records reproduces the image for any command sequence', async () => {
   const names = fc.constantFrom('a', 'b', 'c')
   const command = fc.record({
     name: names,
     kind: fc.constantFrom('create', 'grow', 'set', 'remove'),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
       const live = imageWith(1)
       const log: Buffer[] = [encodeMetadataRecords(imageRecords(live))]

@@ -1,6 +1,6 @@
 import { isError } from '@naru/model'
 import { type BatchHeader, encodeBatch, readBatchHeader } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ProducerEntry } from './producer-entry.ts'
 import { ProducerState } from './producer-state.ts'
@@ -74,14 +74,14 @@ describe('ProducerState.check()', () => {
   })
 })
 
-it('a log written through check() has each sequence once and in order, whatever is retried', () => {
+it('a log written through check() has each sequence once and in order, whatever is retried', async () => {
   const attempts = fc.array(
     fc.record({ sequence: fc.nat(12), count: fc.integer({ min: 1, max: 3 }) }),
     {
       maxLength: 60,
     },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(attempts, (list) => {
       const state = new ProducerState()
       let end = 0
@@ -145,7 +145,7 @@ function asStored(entry: ProducerEntry): ProducerEntry {
   return { ...entry, batches: [...entry.batches.slice(0, -1), ...last] }
 }
 
-it('matches a Map of entries through appends, markers, expiry and restarts', () => {
+it('matches a Map of entries through appends, markers, expiry and restarts', async () => {
   const operation = fc.record({
     kind: fc.constantFrom('batch', 'batch', 'batch', 'transaction', 'marker', 'expire', 'restart'),
     firstId: fc.nat(60),
@@ -195,5 +195,5 @@ it('matches a Map of entries through appends, markers, expiry and restarts', () 
       open.sort((a, b) => Number(a - b)),
     )
   })
-  fc.assert(property, { numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { ProducerEntry } from './producer-entry.ts'
 import { maxPageBytes } from './producer-page.ts'
@@ -41,7 +41,7 @@ const textOf = (entries: Iterable<ProducerEntry>) =>
     typeof value === 'bigint' ? String(value) : value,
   )
 
-it('behaves like a Map, and its snapshots never change', () => {
+it('behaves like a Map, and its snapshots never change', async () => {
   const operation = fc.oneof(
     fc.record({
       kind: fc.constant('set'),
@@ -85,7 +85,7 @@ it('behaves like a Map, and its snapshots never change', () => {
       expect(textOf(found)).toBe(textOf(sorted()))
     },
   )
-  fc.assert(property, { numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
 })
 
 it('a deletion reaches every entry, although pages split between its steps', () => {

@@ -68,7 +68,7 @@ export class ProducerTable {
 
   /** Deletes entries, and merges sparse pages. Yields between pages, when the table may change. */
   *deleteWhere(shouldDelete: (entry: ProducerEntry) => boolean): Generator<void, void> {
-    for (let index = 0; index < this.#pages.length; ) {
+    for (let index = 0; index < this.#pages.length;) {
       index = this.#deleteInPage(index, shouldDelete)
       if (index < this.#pages.length) yield
     }

@@ -1,6 +1,6 @@
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { encodeBatch, readBatchHeader } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { retainedBatches } from './producer-entry.ts'
 import { ProducerState } from './producer-state.ts'
@@ -65,8 +65,8 @@ const outcomes = fc.constantFrom('served', 'served', 'rejected', 'unacknowledged
 const pipelines = fc.array(outcomes, { minLength: 1, maxLength: retainedBatches })
 const firstSequences = fc.constantFrom(0, 1_000, 2 ** 31 - 3)
 
-it('a producer that retries gets only retriable errors, and each batch is stored once, in order', () => {
-  fc.assert(
+it('a producer that retries gets only retriable errors, and each batch is stored once, in order', async () => {
+  await fc.assert(
     fc.property(firstSequences, fc.array(pipelines, { maxLength: 30 }), (first, rounds) => {
       const leader = new Leader()
       const sequenceOf = (index: number) => (first + index) % 2 ** 31
@@ -93,9 +93,9 @@ it('a producer that retries gets only retriable errors, and each batch is stored
   )
 })
 
-it('a producer that gives up on a rejected batch learns of the gap', () => {
+it('a producer that gives up on a rejected batch learns of the gap', async () => {
   const laterSequences = fc.array(fc.integer({ min: 2, max: 6 }), { minLength: maxDeferrals + 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(laterSequences, (sequences) => {
       const leader = new Leader()
       leader.write(0)
@@ -109,9 +109,9 @@ it('a producer that gives up on a rejected batch learns of the gap', () => {
   )
 })
 
-it('a new leader holds back the batches that overtake one in flight to its predecessor', () => {
+it('a new leader holds back the batches that overtake one in flight to its predecessor', async () => {
   const inFlight = fc.integer({ min: 1, max: retainedBatches })
-  fc.assert(
+  await fc.assert(
     fc.property(firstSequences, fc.nat(7), inFlight, inFlight, (first, stored, failed, later) => {
       const leader = new Leader()
       const missing = stored + failed - 1

@@ -1,5 +1,5 @@
 // Property tests of Membership against a reference model.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Membership } from './membership.ts'
 
@@ -86,8 +86,8 @@ function run(membership: Membership, model: MembershipModel, operation: Operatio
 }
 
 describe('Membership', () => {
-  it('matches the model at every retained index', () => {
-    fc.assert(
+  it('matches the model at every retained index', async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const base = { index: 0n, voters: ['a'] }
         const membership = new Membership(base)

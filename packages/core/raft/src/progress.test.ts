@@ -1,6 +1,6 @@
 // Flow control and state transitions of Progress under arbitrary responses.
 import { clamp } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Progress } from './progress.ts'
 
@@ -88,8 +88,8 @@ function run(progress: Progress, model: WindowModel, operation: Operation): void
 }
 
 describe('Progress', () => {
-  it('tracks in-flight messages exactly and never exceeds the window', () => {
-    fc.assert(
+  it('tracks in-flight messages exactly and never exceeds the window', async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const progress = new Progress({ nextIndex: 11n, nowMs: 0, window })
         const model = new WindowModel()
@@ -106,8 +106,8 @@ describe('Progress', () => {
     )
   })
 
-  it('matchIndex increases only on acknowledgement and decreases only after data loss', () => {
-    fc.assert(
+  it('matchIndex increases only on acknowledgement and decreases only after data loss', async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const progress = new Progress({ nextIndex: 11n, nowMs: 0, window })
         const model = new WindowModel()
@@ -124,8 +124,8 @@ describe('Progress', () => {
     )
   })
 
-  it('can always send after a heartbeat response, unless a snapshot is in flight', () => {
-    fc.assert(
+  it('can always send after a heartbeat response, unless a snapshot is in flight', async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const progress = new Progress({ nextIndex: 11n, nowMs: 0, window })
         const model = new WindowModel()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { majority, reachedByMajority, tally } from './quorum.ts'
 
@@ -25,8 +25,8 @@ describe('majorities', () => {
     [7, 4],
   ])('of %i voters have size %i', (count, expected) => expect(majority(count)).toBe(expected))
 
-  it('have the smallest size that guarantees overlap', () => {
-    fc.assert(
+  it('have the smallest size that guarantees overlap', async () => {
+    await fc.assert(
       fc.property(voterSets, (voters) => {
         expect(majority(voters.length) * 2).toBeGreaterThan(voters.length)
         expect((majority(voters.length) - 1) * 2).toBeLessThanOrEqual(voters.length)
@@ -34,8 +34,8 @@ describe('majorities', () => {
     )
   })
 
-  it('overlap when one voter is added or removed (Raft thesis §4.1)', () => {
-    fc.assert(
+  it('overlap when one voter is added or removed (Raft thesis §4.1)', async () => {
+    await fc.assert(
       fc.property(voterSets, ([added = '', ...voters]) => {
         fc.pre(voters.length > 0)
         const expanded = [...voters, added]
@@ -64,8 +64,8 @@ describe('majorities', () => {
 })
 
 describe('reachedByMajority', () => {
-  it('is the largest value that more than half of the voters have reached', () => {
-    fc.assert(
+  it('is the largest value that more than half of the voters have reached', async () => {
+    await fc.assert(
       fc.property(
         voterSets,
         fc.array(fc.nat(12), { minLength: 9, maxLength: 9 }),
@@ -94,8 +94,8 @@ describe('reachedByMajority', () => {
 describe('tally', () => {
   const ballots = fc.array(fc.record({ from: fc.constantFrom(...names), granted: fc.boolean() }))
 
-  it('is won with a majority, lost once a majority is impossible, and open otherwise', () => {
-    fc.assert(
+  it('is won with a majority, lost once a majority is impossible, and open otherwise', async () => {
+    await fc.assert(
       fc.property(voterSets, ballots, (voters, list) => {
         const votes = new Map(list.map(({ from, granted }) => [from, granted]))
         const granted = voters.filter((voter) => votes.get(voter) === true)
@@ -110,8 +110,8 @@ describe('tally', () => {
     )
   })
 
-  it('two candidates cannot both win the same election', () => {
-    fc.assert(
+  it('two candidates cannot both win the same election', async () => {
+    await fc.assert(
       fc.property(voterSets, ballots, (voters, list) => {
         const votes = new Map(list.map(({ from, granted }) => [from, granted]))
         const others = new Map([...votes].map(([from, granted]) => [from, !granted]))

@@ -1,6 +1,6 @@
 // Property tests of RaftLog against reference models of the log and the disk.
 import { max, min } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Entry, entryBytes, type Snapshot } from './entry.ts'
 import { RaftLog } from './raft-log.ts'
@@ -212,8 +212,8 @@ function run(model: LogModel, operation: Operation): void {
 }
 
 describe('RaftLog against the reference model', () => {
-  it('matches the model and reports only recoverable entries as durable', () => {
-    fc.assert(
+  it('matches the model and reports only recoverable entries as durable', async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const model = new LogModel()
         for (const operation of list) {
@@ -226,8 +226,8 @@ describe('RaftLog against the reference model', () => {
     )
   })
 
-  it('returns every committed entry once and in order after all writes complete', () => {
-    fc.assert(
+  it('returns every committed entry once and in order after all writes complete', async () => {
+    await fc.assert(
       fc.property(operations, (list) => {
         const model = new LogModel()
         for (const operation of list) run(model, operation)
@@ -316,8 +316,8 @@ describe('RaftLog queries', () => {
   const logOf = (list: readonly bigint[], after = 0n) =>
     new RaftLog({ index: after, term: 1n }, entriesOf(list, after))
 
-  it('lastAtOrBelow returns the last index that could match the given index and term', () => {
-    fc.assert(
+  it('lastAtOrBelow returns the last index that could match the given index and term', async () => {
+    await fc.assert(
       fc.property(terms, fc.nat(15), fc.bigInt(0n, 6n), (list, rawIndex, term) => {
         const log = logOf(list, 2n)
         const index = BigInt(rawIndex)
@@ -330,8 +330,8 @@ describe('RaftLog queries', () => {
     )
   })
 
-  it('isUpToDate compares the last term, then the last index (Raft §5.4.1)', () => {
-    fc.assert(
+  it('isUpToDate compares the last term, then the last index (Raft §5.4.1)', async () => {
+    await fc.assert(
       fc.property(terms, terms, (localTerms, leaderTerms) => {
         const [log, other] = [logOf(localTerms), logOf(leaderTerms)]
         const isAhead =
@@ -342,9 +342,9 @@ describe('RaftLog queries', () => {
     )
   })
 
-  it('slice returns consecutive entries within the byte limit, and at least one', () => {
+  it('slice returns consecutive entries within the byte limit, and at least one', async () => {
     const sizes = fc.array(fc.nat(50), { minLength: 1, maxLength: 10 })
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.nat(9), fc.nat(300), (list, skipped, maxBytes) => {
         const log = new RaftLog({ index: 0n, term: 0n }, [])
         const entries = list.map(

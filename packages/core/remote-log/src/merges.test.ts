@@ -1,5 +1,5 @@
 import { fillerBatch, type TransactionRange } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Extent, sizeOf } from './manifest.ts'
 import { canJoin, clipContents, joinContents, type MergePolicy, planMerge } from './merges.ts'
@@ -44,7 +44,7 @@ function simulate(uploads: readonly { size: number; timeMs: number }[], policy: 
 
 const size = fc.tuple(fc.nat(20), fc.nat(99)).map(([log, n]) => Math.ceil(2 ** (log - n / 100)))
 
-it('rewrites each byte, and leaves small segments, a logarithmic number of times', () => {
+it('rewrites each byte, and leaves small segments, a logarithmic number of times', async () => {
   const sizes = fc.array(size, { maxLength: 400, size: 'max' })
   const property = fc.property(sizes, fc.integer({ min: 2, max: 16 }), (all, fanIn) => {
     const uploads = all.map((size) => ({ size, timeMs: 0 }))
@@ -54,7 +54,7 @@ it('rewrites each byte, and leaves small segments, a logarithmic number of times
     for (let first = 1; first + fanIn + log < extents.length; first++)
       expect(sizeOf(extents.slice(first, first + fanIn + log + 1))).toBeGreaterThan(2 ** log)
   })
-  fc.assert(property, { numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
 })
 
 it.each([1_000, 10_000])('keeps few of %i equal segments, and rewrites them rarely', (count) => {
@@ -63,7 +63,7 @@ it.each([1_000, 10_000])('keeps few of %i equal segments, and rewrites them rare
   expect(rewrites.reduce((a, b) => a + b) / count).toBeLessThan(Math.log2(count) / 2 + 1)
 })
 
-it('exceeds no limit, and postpones the retention of no record by more than the span', () => {
+it('exceeds no limit, and postpones the retention of no record by more than the span', async () => {
   const steps = fc.array(
     fc.tuple(fc.integer({ min: 1, max: 50 }), fc.integer({ min: -9, max: 20 })),
     {
@@ -95,7 +95,7 @@ it('exceeds no limit, and postpones the retention of no record by more than the 
       }
     },
   )
-  fc.assert(property, { numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
 })
 
 const batch = (baseOffset: bigint, count: number) =>

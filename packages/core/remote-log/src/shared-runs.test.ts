@@ -1,6 +1,6 @@
 import { DecodeError } from '@naru/base'
 import { encodeBatch, type TransactionRange } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { applyTruncation, decideClaim } from './claims.ts'
 import type { Manifest } from './manifest.ts'
@@ -88,10 +88,10 @@ const scenario = fc.record({
   leaders: fc.array(
     fc.tuple(offset, fc.array(fc.tuple(fc.integer({ min: 1, max: 6 }), fc.nat(3)))),
   ),
-  order: fc.infiniteStream(fc.nat()),
+  order: fc.iterator(fc.nat(), { minLength: Infinity }),
 })
 
-it('a fold has each batch once, as far as the runs of any leader reach', () => {
+it('a fold has each batch once, as far as the runs of any leader reach', async () => {
   const property = fc.property(scenario, ({ epochStarts, markers, stored, leaders, order }) => {
     const epochAt = (_: unknown, at: number) => epochStarts.filter((start) => start <= at).length
     const aborted = markers
@@ -114,7 +114,7 @@ it('a fold has each batch once, as far as the runs of any leader reach', () => {
     })
     const runs: (Span & LoadedRun)[] = []
     while (queues.some((queue) => queue.length > 0))
-      runs.push(...(queues[order.next().value % queues.length]?.splice(0, 1) ?? []))
+      runs.push(...(queues[order.next().value! % queues.length]?.splice(0, 1) ?? []))
 
     const { segments, manifest } = fold(base, runs)
     const batches = segments.flatMap(({ parts }) => parts.slice(0, -1))
@@ -129,7 +129,7 @@ it('a fold has each batch once, as far as the runs of any leader reach', () => {
     const expected = { endOffset, epochs, lastFingerprint, sequence: base.sequence }
     expect(previewFold(base, spans, 0)).toMatchObject({ ...expected, lostEndOffset: 0n })
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 const log = new Log([1, 1, 1, 1, 1, 1])

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { decideClaim } from './claims.ts'
 import { compareLog, sharedEndOffset } from './lineage.ts'
@@ -90,9 +90,9 @@ const operation = fc.oneof(
   { weight: 1, arbitrary: fc.constant('truncateEnd' as const) },
 )
 
-it('locates every retained offset, and its epoch, after any sequence of changes', () => {
+it('locates every retained offset, and its epoch, after any sequence of changes', async () => {
   const steps = fc.array(fc.tuple(operation, fc.nat(12)), { maxLength: 80, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (changes) => {
       const log = new ModelledLog()
       for (const [name, argument] of changes) log[name](argument)

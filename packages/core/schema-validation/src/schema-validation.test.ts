@@ -6,7 +6,7 @@ import {
   readBatchHeader,
   slicesOf,
 } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { AcceptedIds } from './accepted-ids.ts'
 import { recordNamesOf } from './record-names.ts'
@@ -39,7 +39,7 @@ function idOf(record: Record, part: 'key' | 'value') {
   return /^00[0-7].{7}/.test(hex) ? String(Number.parseInt(hex.slice(2, 10), 16)) : 'malformed'
 }
 
-it('finds the id of every key and value, wherever the chunks of a batch end', () => {
+it('finds the id of every key and value, wherever the chunks of a batch end', async () => {
   const byte = fc.constantFrom(0, 0, 0, 1, 255)
   const field = fc.option(
     fc.array(byte, { maxLength: 40, size: 'max' }).map((bytes) => Buffer.from(bytes)),
@@ -48,7 +48,7 @@ it('finds the id of every key and value, wherever the chunks of a batch end', ()
   const headers = fc.array(fc.record({ key, value: field }), { maxLength: 3 })
   const record = fc.record({ key: field, value: field, headers, timestamp: fc.constant(0n) })
   const batch = fc.array(record, { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(batch, fc.integer({ min: 1, max: 300 }), (records, chunkBytes) => {
       const { uses, malformed } = scan(records, chunkBytes)
       const found = [

@@ -1,5 +1,5 @@
 import { AssertionError, DecodeError } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { availableRange, beginAttempt, endAttempt, type Lock } from './range.ts'
 import { maxDeliveryCount, type UnfinishedRange } from './snapshot.ts'
@@ -33,7 +33,7 @@ it('a record has one holder, and each attempt ends once', () => {
 it.each([
   ['an unpaged', undefined],
   ['a paged', { startOffset: 2n, unfinishedCount: 6, archivingCount: 0 }],
-])('corruption of %s snapshot is a decode error, or fails no assertion', (_, totals) => {
+])('corruption of %s snapshot is a decode error, or fails no assertion', async (_, totals) => {
   const ranges = [
     range(2n, 3n, 1),
     range(4n, 4n, maxDeliveryCount - 1),
@@ -59,7 +59,7 @@ it.each([
       if (!(error instanceof DecodeError)) throw error
     }
   })
-  fc.assert(property, { numRuns: 1_000 })
+  await fc.assert(property, { numRuns: 1_000 })
 })
 
 it('a snapshot that has lost its last range is a decode error', () => {

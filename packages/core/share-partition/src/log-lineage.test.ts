@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { commonEndOffset, lineageOf } from './log-lineage.ts'
 
@@ -19,10 +19,10 @@ function commonEnd(stored: Log, log: Log): number {
   return Number(commonEndOffset(endOffset, lineage, endOfEpoch))
 }
 
-it('finds the common prefix of any two logs that unclean elections can produce', () => {
+it('finds the common prefix of any two logs that unclean elections can produce', async () => {
   const election = fc.record({ parent: fc.nat(), length: fc.nat(12), appended: fc.nat(3) })
   const elections = fc.array(election, { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(elections, fc.nat(), fc.nat(12), (steps, choice, finished) => {
       const logs: Log[] = [[]]
       for (const [epoch, { parent, length, appended }] of steps.entries()) {

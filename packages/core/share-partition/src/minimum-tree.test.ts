@@ -1,8 +1,8 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { MinimumTree } from './minimum-tree.ts'
 
-it('finds what a search of an array finds', () => {
+it('finds what a search of an array finds', async () => {
   const step = fc.tuple(fc.constantFrom('insert', 'insert', 'delete', 'set'), fc.nat(), fc.nat(20))
   const property = fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
     const tree = new MinimumTree()
@@ -20,5 +20,5 @@ it('finds what a search of an array finds', () => {
       expect(tree.minimum).toBe(Math.min(...values))
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

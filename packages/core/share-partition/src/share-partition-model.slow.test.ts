@@ -1,6 +1,6 @@
 // Runs random operations on `SharePartition` and on a model that tracks each offset by itself.
 import { deepStrictEqual, equal, ok } from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { it } from 'vitest'
 import type { Acknowledgement, AcknowledgeType } from './acknowledgements.ts'
 import type { LogRead, RecordRun } from './log-read.ts'
@@ -315,7 +315,7 @@ const operations = fc.oneof(
   operation(3, [fc.integer({ min: 1, max: 3 })], (h, pageSize) => h.upgrade(pageSize)),
 )
 
-it('agrees with a per-offset model, and then finishes every record', () => {
+it('agrees with a per-offset model, and then finishes every record', async () => {
   const steps = fc.array(operations, { maxLength: 120, size: 'max' })
   const outcome = fc.constantFrom('accept', 'release')
   const property = fc.property(settings, steps, outcome, request, (initial, list, type, fetch) => {
@@ -324,5 +324,5 @@ it('agrees with a per-offset model, and then finishes every record', () => {
     harness.drain(type, { ...fetch, maxRecords: fetch.maxRecords || 1 })
     harness.write()
   })
-  fc.assert(property, { numRuns: 400 })
+  await fc.assert(property, { numRuns: 400 })
 }, 600_000)

@@ -445,7 +445,7 @@ export class SharePartition {
     if (last === undefined) return
     const runEnd = (runFrom(read, last.lastOffset) as RecordRun).lastOffset
     const limit = min(runEnd, last.lastOffset + BigInt(this.#settings.maxRecordLocks))
-    for (let firstOffset = last.lastOffset + 1n; firstOffset <= limit; ) {
+    for (let firstOffset = last.lastOffset + 1n; firstOffset <= limit;) {
       const next = firstReady(firstOffset)
       if (next?.firstOffset !== firstOffset || next.deliveryCount !== last.deliveryCount - 1) return
       const lastOffset = min(next.lastOffset, limit)

@@ -1,6 +1,6 @@
 // Random requests from current and stale producers, mixed with timeouts and lossy failovers.
 import { kafkaErrors } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Harness, type Reply, timeoutMs } from './testing/harness.ts'
 import {
@@ -84,7 +84,7 @@ function run(firstEpoch: number, steps: readonly Step[]) {
   }
 }
 
-it('every transaction ends with one durable outcome, in all its partitions', () => {
+it('every transaction ends with one durable outcome, in all its partitions', async () => {
   const steps = fc.array(step, { maxLength: 60, size: 'max' })
   const property = fc.property(
     fc.constantFrom(0, maxProducerEpoch - 2),
@@ -119,5 +119,5 @@ it('every transaction ends with one durable outcome, in all its partitions', () 
       )
     },
   )
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
 })

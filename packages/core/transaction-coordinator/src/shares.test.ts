@@ -1,5 +1,5 @@
 import { anonymousPrincipal } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Harness, settings, timeoutMs } from './testing/harness.ts'
 import { noProducer, type ProducerIdAndEpoch, sizeOf } from './transaction.ts'
@@ -43,7 +43,7 @@ const step = fc.record({
   amount: fc.nat(30),
 })
 
-it('the shares add up to the size of the transaction state after any sequence of operations', () => {
+it('the shares add up to the size of the transaction state after any sequence of operations', async () => {
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
     const coordinator = new Harness()
     const shares = () => principals.map((principal) => coordinator.sizeBytes(principal))
@@ -71,5 +71,5 @@ it('the shares add up to the size of the transaction state after any sequence of
     }
     expect(shares()).toEqual([0, 0, 0])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -151,7 +151,7 @@ export class ClusterState {
     const send: Send = (api, request) =>
       this.onAnyBroker((connection) => connection.request(api, request))
     try {
-      for (const entries = [...this.topics]; entries.length > 0; ) {
+      for (const entries = [...this.topics]; entries.length > 0;) {
         const asked = new Map(entries.splice(-topicsPerSweepRequest))
         const { topics } = await this.fetchMetadata(send, [...asked.keys()], false)
         for (const { name, errorCode } of topics) {

@@ -30,11 +30,7 @@ export interface TopicPartitions {
  * - `afterStart`: a distance from the log start offset.
  */
 export type Position =
-  | bigint
-  | 'earliest'
-  | 'latest'
-  | { readonly timestamp: bigint }
-  | { readonly afterStart: bigint }
+  bigint | 'earliest' | 'latest' | { readonly timestamp: bigint } | { readonly afterStart: bigint }
 
 export const isPosition = is.rule(
   "'earliest', 'latest', a bigint, { timestamp: bigint } or { afterStart: bigint }",

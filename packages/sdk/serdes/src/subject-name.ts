@@ -8,10 +8,7 @@ type Target = Pick<SerdeContext, 'topic' | 'isKey'>
  * `<topic>-<record name>`.
  */
 export type SubjectNameStrategy =
-  | 'topic'
-  | 'record'
-  | 'topicRecord'
-  | ((target: Target, recordName: string | undefined) => string)
+  'topic' | 'record' | 'topicRecord' | ((target: Target, recordName: string | undefined) => string)
 
 /**
  * Returns the subject of a topic's keys or values.

@@ -12,8 +12,7 @@ import { subjectName } from './subject-name.ts'
  * registry. `subject` selects the context, which by default is the client's own.
  */
 export type SchemaLocator =
-  | { readonly guid: string }
-  | { readonly id: number; readonly subject?: string | undefined }
+  { readonly guid: string } | { readonly id: number; readonly subject?: string | undefined }
 
 export type WriterSchema = SchemaLocator & {
   /** Set if a record header names the schema. The data then lacks the prefix with the id. */

@@ -35,13 +35,7 @@ const silenceReason =
 
 /** The state of an instance. `closed` and `failed` are final. */
 export type StreamsState =
-  | 'created'
-  | 'rebalancing'
-  | 'restoring'
-  | 'running'
-  | 'recovering'
-  | 'closed'
-  | 'failed'
+  'created' | 'rebalancing' | 'restoring' | 'running' | 'recovering' | 'closed' | 'failed'
 
 /** The events of `KafkaStreams`, with the arguments of their listeners. */
 export interface StreamsEvents {

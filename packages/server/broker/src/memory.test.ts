@@ -1,6 +1,6 @@
 import { requiredBytes, silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { resolveConfig } from './config/config.ts'
 import { brokerMemory } from './config/memory-bounds.ts'
@@ -50,7 +50,7 @@ it('keeps the defaults without a memory limit, and under a large one', () => {
   expect(logOf(Infinity)).toEqual({ info: [], warn: [] })
 })
 
-it('the bounds of all shards together fit the memory limit', () => {
+it('the bounds of all shards together fit the memory limit', async () => {
   const hosts = [fc.integer({ min: 1, max: 8 }), fc.integer({ min: 416, max: 4096 })] as const
   const fits = fc.property(...hosts, (shards, shardMiB) => {
     const required = brokersOf(shards * shardMiB, { 'naru.shards': shards })
@@ -58,7 +58,7 @@ it('the bounds of all shards together fit the memory limit', () => {
       .reduce((sum, bytes) => sum + bytes)
     expect(required).toBeLessThanOrEqual(shards * shardMiB * MiB)
   })
-  fc.assert(fits, { numRuns: 20 })
+  await fc.assert(fits, { numRuns: 20 })
 })
 
 it('logs the bounds that it derives', () => {

@@ -149,7 +149,7 @@ export class FutureLog {
     await this.#writeFile(path, async (file) => {
       position ??= 0
       this.#copiedBytes.set(segment, position)
-      for (let flushed = position; position < to; ) {
+      for (let flushed = position; position < to;) {
         control.signal.throwIfAborted()
         const maxDirtyBytes = this.#options.disk?.background.flushBytes ?? chunkBytes
         const length = await control.acquire(Math.min(chunkBytes, maxDirtyBytes, to - position))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { OffsetIndex } from './offset-index.ts'
 import { TimeIndex } from './time-index.ts'
@@ -7,8 +7,8 @@ const ascendingOffsets = fc
   .uniqueArray(fc.nat(10_000), { minLength: 1, maxLength: 60 })
   .map((values) => values.sort((a, b) => a - b))
 
-it('OffsetIndex floor lookup matches a linear search', () => {
-  fc.assert(
+it('OffsetIndex floor lookup matches a linear search', async () => {
+  await fc.assert(
     fc.property(
       ascendingOffsets,
       fc.nat(10_001),
@@ -27,9 +27,9 @@ it('OffsetIndex floor lookup matches a linear search', () => {
   )
 })
 
-it('TimeIndex stores only increasing timestamps and finds the last entry below a target', () => {
+it('TimeIndex stores only increasing timestamps and finds the last entry below a target', async () => {
   const times = fc.array(fc.nat(1_000), { minLength: 1, maxLength: 60 })
-  fc.assert(
+  await fc.assert(
     fc.property(times, fc.nat(1_001), (list, target) => {
       const index = new TimeIndex()
       const retained: { time: number; offset: number }[] = []

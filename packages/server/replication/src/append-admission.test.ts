@@ -1,7 +1,7 @@
 import { SimulatedClock } from '@naru/fakes'
 import { isError } from '@naru/model'
 import type { PartitionLeader } from '@naru/partition'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { AppendAdmission, type Reservation } from './append-admission.ts'
 import { PartitionBacklog } from './partition-backlog.ts'
@@ -218,9 +218,9 @@ it('does not slow a partition down for a link that it does not use', async () =>
   expect(other.bytes / 10_000).toBeGreaterThan(6_000)
 })
 
-it('leaves no charge behind, in any order of appends, rejections and ISR changes', () => {
+it('leaves no charge behind, in any order of appends, rejections and ISR changes', async () => {
   const events = fc.constantFrom('reserve', 'append', 'reject', 'ack', 'shrink', 'expand', 'close')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(events, { size: 'medium' }), (history) => {
       const leader = new Leader()
       const { isr, backlog } = leader.partition()

@@ -1,17 +1,17 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { FragmentBuffers, takeFragment } from './fragments.ts'
 
 const header = { id: 1, logStartOffset: 0n, highWatermark: 0n }
 const message = (records: Buffer, isFragment: boolean) => ({ ...header, records, isFragment })
 
-it('joins fragments of any size, with offset updates between them', () => {
+it('joins fragments of any size, with offset updates between them', async () => {
   const batch = fc.uint8Array({ minLength: 1 }).map((bytes) => Buffer.from(bytes))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { minLength: 1 }), fc.integer({ min: 1, max: 30 }), (all, size) => {
       const buffers = new FragmentBuffers<string>()
       const joined: Buffer[] = []
-      for (const unsent = [...all]; unsent.length > 0; ) {
+      for (const unsent = [...all]; unsent.length > 0;) {
         for (const maxBytes of [0, size]) {
           const fragment = Buffer.concat(takeFragment(unsent, maxBytes))
           expect(fragment.length).toBeLessThanOrEqual(maxBytes)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { BatchCacheBudget, RecentBatches } from './recent-batches.ts'
 
@@ -96,7 +96,7 @@ describe('batches that only consumers need', () => {
     expect(caches.map(({ startOffset }) => startOffset)).toEqual([0n, undefined, 0n, 0n])
   })
 
-  test('never keep more than half of the budget in memory, including their requests', () => {
+  test('never keep more than half of the budget in memory, including their requests', async () => {
     const partitionCount = 20
     const request = fc.record({
       sizeBytes: fc.integer({ min: 100, max: 40_000 }),
@@ -124,6 +124,6 @@ describe('batches that only consumers need', () => {
       for (const { recent } of logs) recent.clear()
       expect(budget.usedBytes).toBe(0)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SendWindow } from './send-window.ts'
 
@@ -29,7 +29,7 @@ class Sender {
       totals.frames++
       totals.queuedMs += startMs - this.#nowMs
     }
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs;) {
       while (window.hasRoom(this.#nowMs) && window.pauseMs(this.#nowMs) === 0) {
         if (window.startMeasurement(this.#nowMs)) send(0)
         send(window.fragmentBytes)
@@ -59,8 +59,8 @@ const links = fc.record({
   backMs: fc.integer({ min: 0, max: 50 }),
 })
 
-it('fills a link with a short queue, also after its bandwidth and round trip change', () => {
-  fc.assert(
+it('fills a link with a short queue, also after its bandwidth and round trip change', async () => {
+  await fc.assert(
     fc.property(links, links, (before, link) => {
       const sender = new Sender()
       sender.run(before, 5_000)

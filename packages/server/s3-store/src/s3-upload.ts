@@ -47,7 +47,7 @@ export function withTrailer(
   const body: Uint8Array[] = []
   let position = 0
   for (const part of parts) {
-    for (let rest = part; rest.length > 0; ) {
+    for (let rest = part; rest.length > 0;) {
       const usedBytes = position % chunkBytes
       if (usedBytes === 0) {
         const length = Math.min(chunkBytes, sizeBytes - position).toString(16)

@@ -1,7 +1,7 @@
 import { ByteWriter } from '@naru/base'
 import { apis, type ResponseOf } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type FetchedPartition, parseFetchResponses } from './fetch-response-parser.ts'
 import { StreamParser } from './stream-parser.ts'
@@ -46,7 +46,7 @@ function frameOf(partitions: Partition[]): Buffer {
   return frame
 }
 
-it('parses Fetch responses regardless of chunk boundaries', () => {
+it('parses Fetch responses regardless of chunk boundaries', async () => {
   const aborted = [{ producerId: 1n, firstOffset: 10n }]
   const frame = frameOf([
     partition(0, { abortedTransactions: aborted }),
@@ -64,7 +64,7 @@ it('parses Fetch responses regardless of chunk boundaries', () => {
   ]
   const stream = Buffer.concat([frame, frame])
   const sizes = fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (chunkSizes) => {
       const parsed: (FetchedPartition | 'end')[] = []
       const responses = parseFetchResponses({

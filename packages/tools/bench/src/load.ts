@@ -136,7 +136,7 @@ export class Load implements Disposable {
    */
   async #waitForWarmUp(idleTimeoutMs: number): Promise<void> {
     const warm = Promise.all(this.#workers.map((worker) => worker.warmedUp))
-    for (let before = this.#records; !(await this.#completesWithin(idleTimeoutMs, warm)); ) {
+    for (let before = this.#records; !(await this.#completesWithin(idleTimeoutMs, warm));) {
       if (this.#records === before)
         throw timeoutFailure(`No response received within ${idleTimeoutMs} ms`)
       before = this.#records

@@ -54,7 +54,7 @@ export class Estate {
   /** Waits until the target has all records, and an offset for every group and partition. */
   async untilCopied(): Promise<void> {
     const topics = this.#target[batchApi].topics({ retryTimeoutMs: 0 })
-    for (const deadlineMs = performance.now() + timeoutMs; performance.now() < deadlineMs; ) {
+    for (const deadlineMs = performance.now() + timeoutMs; performance.now() < deadlineMs;) {
       await sleep(2 * pollIntervalMs, undefined, { signal: this.#signal })
       const ends = await topics.offsets(this.#partitions, 'end')
       if (ends.every((end) => end === this.#end) && (await this.#lowestOffset()) >= 0) return

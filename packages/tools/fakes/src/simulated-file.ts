@@ -118,7 +118,7 @@ function tearWrite(
   random: SeededRandom,
 ): void {
   const end = position + bytes.length
-  for (let offset = position; offset < end; ) {
+  for (let offset = position; offset < end;) {
     const next = Math.min(end, (Math.floor(offset / sectorBytes) + 1) * sectorBytes)
     if (random.chance(0.6))
       content.write(offset, bytes.subarray(offset - position, next - position))

@@ -36,8 +36,7 @@ import { bindKeys, expandQuorum } from '../dev/lazy-features.ts'
 import { executable } from '../executable.ts'
 
 type Outcome =
-  | Awaited<ReturnType<LocalCluster['started'] | LocalServices['start']>>
-  | { readonly state: 'stop' }
+  Awaited<ReturnType<LocalCluster['started'] | LocalServices['start']>> | { readonly state: 'stop' }
 
 /** Delay before warning about brokers that are not ready. */
 const slowStartupMs = 10_000

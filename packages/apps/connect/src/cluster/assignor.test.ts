@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Assignment, assignTasks } from './assignor.ts'
 
@@ -62,7 +62,7 @@ describe('assignor', () => {
     })
   })
 
-  it('never moves a running task directly, and is balanced and stable after two rebalances', () => {
+  it('never moves a running task directly, and is balanced and stable after two rebalances', async () => {
     const step = fc.tuple(
       fc.shuffledSubarray([...'abcdef'], { minLength: 1 }),
       fc.subarray(tasksOf(20)),
@@ -87,6 +87,6 @@ describe('assignor', () => {
           expect(new Set(again.members[id])).toEqual(new Set(previous.members[id]))
       }
     }
-    fc.assert(fc.property(fc.array(step, { maxLength: 6 }), check))
+    await fc.assert(fc.property(fc.array(step, { maxLength: 6 }), check))
   })
 })

@@ -3,7 +3,7 @@ import type { ConnectRecord, RawConfig, TransformPlugin } from '@naru/connect-ap
 import { nullData } from '@naru/data'
 import { SimulatedClock } from '@naru/fakes'
 import { SchemaRegistryError } from '@naru/serdes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { converters } from '../plugins/converters.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
@@ -91,7 +91,7 @@ it.each(localConverters)('$name blames the record for all that it rejects', asyn
       if (!isInvalidData(error)) throw error
     }
   }
-  fc.assert(
+  await fc.assert(
     fc.property(data, bytes, (written, read) => {
       check(() => converter?.serialize('t', written as never))
       check(() => converter?.deserialize('t', Buffer.from(read)))

@@ -122,7 +122,7 @@ export class RecordPipeline {
     onInvalid: (error: unknown, input: In) => void,
   ): Promise<Out[]> {
     for (const input of inputs) {
-      for (let firstFailureMs: number | undefined; ; ) {
+      for (let firstFailureMs: number | undefined; ;) {
         try {
           const output = await convert(input)
           if (output !== null) outputs.push(output)

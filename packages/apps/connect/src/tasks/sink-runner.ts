@@ -201,7 +201,7 @@ class SinkRunner {
   async #tick(signal: AbortSignal): Promise<void> {
     const { host, clock } = this.#run
     const commitIntervalMs = host.config['offset.flush.interval.ms']
-    for (let lastCommitMs = clock.monotonic(); ; ) {
+    for (let lastCommitMs = clock.monotonic(); ;) {
       await sleep(clock, Math.min(commitIntervalMs, idleIntervalMs), signal)
       if (signal.aborted) return
       await this.#call(async (task) => {

@@ -162,7 +162,7 @@ class SourceRunner {
   /** Resolves when the source is exhausted. Rejects on a failure, and when the task must stop. */
   async #forward(batches: AsyncIterator<SourceBatch>): Promise<void> {
     const { clock, signal } = this.#run
-    for (let isCommitDue = false; ; ) {
+    for (let isCommitDue = false; ;) {
       // The connector reads its next batch during a commit.
       const next = abortable(batches.next(), signal)
       next.catch(() => {})

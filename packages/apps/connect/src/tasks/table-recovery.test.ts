@@ -5,7 +5,7 @@ import {
   type SinkRecord,
   type SourceTableState,
 } from '@naru/connect-api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   initialState,
@@ -238,23 +238,23 @@ function settle(model: Model): void {
   expect.fail(`The partition is still ${model.state.name}`)
 }
 
-it('loses no record, shows a true state, and follows again once the target accepts all rows', () => {
+it('loses no record, shows a true state, and follows again once the target accepts all rows', async () => {
   const property = fc.property(histories, (history) => {
     const model = run(history)
     for (const entry of model.log) entry.isRejected = false
     settle(model)
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
-it('gets past rejected records after any later reload', () => {
+it('gets past rejected records after any later reload', async () => {
   const property = fc.property(histories, fc.boolean(), (history, isBaseline) => {
     const model = run(history)
     model.beginReload(isBaseline)
     model.write()
     settle(model)
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 it('a busy table follows although its lag is never 0', () => {

@@ -61,7 +61,7 @@ export class RangeChecksums {
 
   /** Divides the differing ranges into passes of about `maxBytes`, and yields a test for each. */
   *passes(maxBytes: number): Generator<(id: string) => boolean> {
-    for (let next = 0; next < this.#count; ) {
+    for (let next = 0; next < this.#count;) {
       const start = next
       let bytes = 0
       for (; next < this.#count && bytes < maxBytes; next++) {

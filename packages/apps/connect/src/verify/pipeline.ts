@@ -222,7 +222,7 @@ export class Pipeline {
   ): Promise<void> {
     const { context, signal, waitMs } = this.#environment
     const { clock } = context
-    for (const startMs = clock.monotonic(); ; ) {
+    for (const startMs = clock.monotonic(); ;) {
       await this.requireRunning(table)
       if (await isDone()) return
       const elapsedMs = clock.monotonic() - startMs

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { detectText } from '../records/payloads.ts'
 import { Decimal } from './decimal.ts'
@@ -89,7 +89,7 @@ it.each([
   expect(() => parseFilter(filter)).toThrow(message)
 })
 
-it('evaluates or rejects any sequence of tokens', () => {
+it('evaluates or rejects any sequence of tokens', async () => {
   const tokens = 'key value header offset . a [ ] * 0 ( ) not and or = < exists "a" " \\ -1.5 null'
   const filters = fc.array(fc.constantFrom(...tokens.split(' ')), { maxLength: 8 })
   const property = fc.property(filters, (words) => {
@@ -99,10 +99,10 @@ it('evaluates or rejects any sequence of tokens', () => {
       expect(error).toMatchObject({ statusCode: 400 })
     }
   })
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })
 
-it('orders decimals as integer arithmetic does', () => {
+it('orders decimals as integer arithmetic does', async () => {
   const digits = fc.oneof(fc.bigInt({ min: -20n, max: 20n }), fc.bigInt())
   const number = fc.tuple(digits, fc.integer({ min: -3, max: 3 }), fc.stringMatching(/^\d{1,2}$/))
   const read = ([integer, exponent, fraction]: [bigint, number, string]) => ({
@@ -112,5 +112,5 @@ it('orders decimals as integer arithmetic does', () => {
   const property = fc.property(number.map(read), number.map(read), (a, b) => {
     expect(Math.sign(a.decimal.compare(b.decimal)) + 0).toBe(Math.sign(Number(a.scaled - b.scaled)))
   })
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })

@@ -1,6 +1,6 @@
 import type { ClusterEvent } from '@naru/client'
 import { cleanRestartCause } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { buildTimeline } from './timeline.ts'
 
@@ -173,7 +173,7 @@ const incident = fc.record({
   batches: fc.integer({ min: 0, max: 3 }),
 })
 
-it('attributes to a failover exactly the events that its failure caused', () => {
+it('attributes to a failover exactly the events that its failure caused', async () => {
   const property = fc.property(fc.array(incident, { maxLength: 12 }), (incidents) => {
     const recorded = [event(1, 'quorumLeaderElected', { nodeId: 1, cause: 'election' })]
     const observedExits: typeof exits = []
@@ -228,7 +228,7 @@ it('attributes to a failover exactly the events that its failure caused', () => 
     })
     expect(failovers).toMatchObject(expected)
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 it('shows an active broker as demoted until its last demotion ends', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { csvRow, download, jsonLine } from './download.ts'
 import type { SelectedRecords } from './selected-records.ts'
@@ -8,7 +8,7 @@ const bytes = fc.option(
 )
 const header = fc.record({ key: fc.constantFrom('a', 'b', ''), value: bytes })
 
-it('a JSON line preserves every byte, null and repeated header', () => {
+it('a JSON line preserves every byte, null and repeated header', async () => {
   const content = fc.record({ key: bytes, value: bytes, headers: fc.array(header) })
   const property = fc.property(content, (original) => {
     const text = jsonLine('t', 0, { ...original, offset: 2n ** 62n, timestamp: -1n })
@@ -24,7 +24,7 @@ it('a JSON line preserves every byte, null and repeated header', () => {
     }).toEqual(original)
     expect(line.offset).toBe('4611686018427387904')
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 it('a CSV cell is never a formula', () => {

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { addRecord, maxRuns, type Run, translate } from './offset-runs.ts'
 
 const step = fc.constantFrom(1, 1, 1, 2, 7)
 
-it('never translates an offset to beyond the copy of its record', () => {
-  fc.assert(
+it('never translates an offset to beyond the copy of its record', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(step, step), { minLength: 1, size: 'large' }), (steps) => {
       const runs: Run[] = []
       let [source, target] = [0, 0]

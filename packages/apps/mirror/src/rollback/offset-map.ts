@@ -47,7 +47,7 @@ export async function translateExactly(
   { fork, offset }: { readonly fork: Fork; readonly offset: number },
   read: ReadPage,
 ): Promise<number> {
-  for (let page = head; ; ) {
+  for (let page = head; ;) {
     const { runs, pages = [] } = page
     const run = runs.findLast(([first]) => first < offset)
     if (run !== undefined) return run[1] + Math.min(offset - run[0], run[2])
@@ -62,7 +62,7 @@ export async function translateExactly(
 
 /** The runs of each page, from the latest page back to the one that holds source offset `from`. */
 export async function* pagesBackTo(head: OffsetPage, from: number, read: ReadPage) {
-  for (let page = head; page.runs[0] !== undefined; ) {
+  for (let page = head; page.runs[0] !== undefined;) {
     yield page.runs
     const previous = page.pages?.at(-1)
     if (previous === undefined || page.runs[0][0] <= from) return

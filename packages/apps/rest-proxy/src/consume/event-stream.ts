@@ -149,7 +149,7 @@ class EventStream implements MemoryHolder<MemoryKind>, Disposable {
     response.begin('text/event-stream')
     // Without this id, a client that reconnects before the first record would skip ahead.
     await send(positionFields)
-    for (let remaining = limit; remaining > 0 && !response.signal.aborted; ) {
+    for (let remaining = limit; remaining > 0 && !response.signal.aborted;) {
       const { records, error } = await this.#read(remaining, heartbeatMs - clock.monotonic())
       remaining -= records.length
       if (error !== undefined && !this.#maySkip(error)) this.#dropReadAhead()

@@ -39,14 +39,7 @@ export interface Computation {
 }
 
 export type FormatName =
-  | 'JSON'
-  | 'JSON_SR'
-  | 'AVRO'
-  | 'PROTOBUF'
-  | 'PROTOBUF_NOSR'
-  | 'DELIMITED'
-  | 'KAFKA'
-  | 'NONE'
+  'JSON' | 'JSON_SR' | 'AVRO' | 'PROTOBUF' | 'PROTOBUF_NOSR' | 'DELIMITED' | 'KAFKA' | 'NONE'
 
 /** How the key columns or the value columns are serialized. */
 export interface Format {

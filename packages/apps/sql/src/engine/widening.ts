@@ -47,7 +47,7 @@ export async function withWidenedQueries(
   const next = applyCommand(catalog, command)
   const queries = new Map<string, PersistentQuery>()
   // Types only grow, so this ends even if queries form a cycle.
-  for (let isChanging = true; isChanging; ) {
+  for (let isChanging = true; isChanging;) {
     isChanging = false
     for (const original of next.queries.values()) {
       const current = queries.get(original.id) ?? original

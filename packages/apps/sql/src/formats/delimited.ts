@@ -41,7 +41,7 @@ function needsQuotes(text: string, delimiter: string, index: number): boolean {
 function split(line: string, delimiter: string): string[] {
   if (!line.includes('"')) return line.split(delimiter)
   const fields: string[] = []
-  for (let start = 0; start <= line.length; ) {
+  for (let start = 0; start <= line.length;) {
     const isQuoted = line[start] === '"'
     const close = isQuoted ? closingQuote(line, start) : start
     const next = line.indexOf(delimiter, isQuoted ? close + 1 : start)

@@ -1,7 +1,7 @@
 // Streams that are declared from one version of a schema, and read the records of all others.
 import { compileDataCodec, type Value } from '@naru/data'
 import type { SchemaType } from '@naru/serdes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Source } from '../catalog/source.ts'
 import { memoryRegistry } from '../testing/memory-registry.ts'
@@ -118,7 +118,7 @@ describe.each(['AVRO', 'PROTOBUF', 'JSON'] as const)('%s', (format) => {
 
   it('every version reads every other one exactly, or fails', async () => {
     const steps = fc.array(changes, { minLength: 2, maxLength: 5 })
-    const property = fc.asyncProperty(steps, fc.nat(), fc.nat(), async (all, at, offset) => {
+    const property = fc.property(steps, fc.nat(), fc.nat(), async (all, at, offset) => {
       const versions: ModelField[][] = [[{ id: 1, name: 'f1', rung: 0, hasDefault: false }]]
       for (const step of all) versions.push(evolve(versions.at(-1)!, step, versions.length + 1))
       const subject = new Subject(format)

@@ -1,5 +1,5 @@
 import { SchemaRegistryClient } from '@naru/serdes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { FormatName } from '../catalog/source.ts'
 import { fingerprint } from '../types/compare.ts'
@@ -107,7 +107,7 @@ describe('a format', () => {
     const serde = serdeOf('DELIMITED', ...scalarTypes, types.STRING)
     const texts = fc.string({ unit: fc.constantFrom(...'a,"\n\r '), minLength: 1 })
     await fc.assert(
-      fc.asyncProperty(fc.option(texts), async (text) => {
+      fc.property(fc.option(texts), async (text) => {
         const row = [...scalars, text]
         const read = await serde.deserialize(await serde.serialize(row, context), context)
         expect(fingerprint(read)).toBe(fingerprint(row))

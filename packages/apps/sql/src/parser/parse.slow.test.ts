@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { SqlError } from '../errors.ts'
 import type { Expression, StatementOf } from './ast.ts'
@@ -154,10 +154,10 @@ describe('errors', () => {
     expect(errorOf(text).hint).toContain(hint)
   })
 
-  it('are the only outcome of invalid input', () => {
+  it('are the only outcome of invalid input', async () => {
     const words = `SELECT FROM CREATE STREAM AS WITH WINDOW SESSION JOIN ON CASE END MAP a 1 1. 'x' ' /* ( ) , . * - -> => < > [ ] ;`
     const scripts = fc.array(fc.constantFrom(...words.split(' ')), { maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom('SELECT', 'CREATE TABLE t (', 'SELECT a FROM s'),
         scripts,

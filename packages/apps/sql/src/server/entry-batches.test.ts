@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { ProcessingLogEntry } from '../topology/runtime.ts'
 import { EntryBatches } from './entry-batches.ts'
@@ -11,7 +11,7 @@ function offsetsOf({ message, position }: ProcessingLogEntry): number[] {
   })
 }
 
-it('few entries have the partition and the offset of every row', () => {
+it('few entries have the partition and the offset of every row', async () => {
   const steps = fc.array(fc.tuple(fc.nat(1), fc.constantFrom(1, 1, 2, 7)), {
     maxLength: 5000,
     size: 'max',
@@ -33,5 +33,5 @@ it('few entries have the partition and the offset of every row', () => {
     expect(found.sort()).toEqual(expected.sort())
     expect(written.length).toBeLessThanOrEqual(102 + rows.length / 500)
   })
-  fc.assert(property, { numRuns: 20 })
+  await fc.assert(property, { numRuns: 20 })
 })

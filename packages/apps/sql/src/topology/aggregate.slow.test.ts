@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { feed, type Input, TestEngine } from '../testing/test-engine.ts'
 
@@ -31,7 +31,7 @@ describe('over a table', () => {
     ['CORRELATION(x, -x)', -1],
   ])('%s does not depend on deleted rows', async (call, expected) => {
     const extreme = fc.constantFrom(Number.NaN, Infinity, -Infinity, Number.MAX_VALUE, 1e20)
-    const property = fc.asyncProperty(fc.array(fc.oneof(extreme, fc.double())), async (others) => {
+    const property = fc.property(fc.array(fc.oneof(extreme, fc.double())), async (others) => {
       const added = others.map((value, index) => put(10 + index, value))
       const removed = others.map((_, index) => remove(10 + index))
       const inputs = [put(0, 1), ...added, put(1, 3), put(2, 5), ...removed]

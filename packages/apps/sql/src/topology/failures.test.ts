@@ -1,5 +1,5 @@
 import { SchemaRegistryError } from '@naru/serdes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { type Input, TestEngine } from '../testing/test-engine.ts'
 import { deadLetterTopicKey, failurePolicyKey, isOutage } from './failure-policy.ts'
@@ -70,7 +70,7 @@ describe('an overflow', () => {
 
   it('never corrupts the aggregate of a table', async () => {
     const update = fc.tuple(fc.nat(3), fc.constantFrom(null, 1, 2 ** 31 - 1, -(2 ** 31)))
-    const property = fc.asyncProperty(fc.array(update), async (updates) => {
+    const property = fc.property(fc.array(update), async (updates) => {
       const all = [[9, 0] as const, ...updates]
       const output = await (await TestEngine.of(schema)).run(
         'CREATE TABLE out AS SELECT shop, COUNT(*) AS n, SUM(n) AS total FROM items GROUP BY shop',

@@ -18,15 +18,7 @@ import { type DecimalType, formatType, maxPrecision } from './sql-type.ts'
  * | STRUCT | array of the fields' values, in the order of the type |
  */
 export type SqlValue =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | Buffer
-  | Decimal
-  | readonly SqlValue[]
-  | SqlMap
+  null | boolean | number | bigint | string | Buffer | Decimal | readonly SqlValue[] | SqlMap
 
 export type SqlMap = ReadonlyMap<SqlValue, SqlValue>
 

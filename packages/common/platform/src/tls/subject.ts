@@ -92,7 +92,7 @@ function oidOf(content: Buffer): string {
 
 function childrenOf({ content }: Element): Element[] {
   const children: Element[] = []
-  for (let offset = 0; offset < content.length; ) {
+  for (let offset = 0; offset < content.length;) {
     const child = readElement(content.subarray(offset))
     children.push(child)
     offset += child.encoded.length

@@ -42,9 +42,7 @@ export interface AvroEnum extends Named {
 }
 
 export type NamedType =
-  | AvroRecord
-  | AvroEnum
-  | (Named & { readonly kind: 'fixed'; readonly size: number })
+  AvroRecord | AvroEnum | (Named & { readonly kind: 'fixed'; readonly size: number })
 
 export type AvroType =
   | NamedType

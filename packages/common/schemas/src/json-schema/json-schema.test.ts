@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type CompatibilityPolicy, checkCompatibility, diffSchemas, parseSchema } from '../index.ts'
 
@@ -129,10 +129,10 @@ describe('compatibility', () => {
     expect(() => problems(object({}, rest), object({ a: text }, rest))).toThrow(message)
   })
 
-  it('pairs up alternatives whenever that is possible', () => {
+  it('pairs up alternatives whenever that is possible', async () => {
     const bounds = fc.uniqueArray(fc.nat(9), { minLength: 5, maxLength: 5 })
     const anyOf = (list: number[]) => ({ anyOf: list.map((maximum) => ({ maximum })) })
-    fc.assert(
+    await fc.assert(
       fc.property(bounds, bounds, (writer, reader) => {
         const fits = writer.toSorted().every((bound, index) => bound <= reader.toSorted()[index]!)
         expect(problems(anyOf(writer), anyOf(reader)).length === 0).toBe(fits)

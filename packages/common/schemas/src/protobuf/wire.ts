@@ -107,7 +107,7 @@ export function encodeDescriptor(
 export function decodeDescriptor(bytes: Buffer, symbols: Symbols, budget: Budget): MessageValue {
   const { Reader } = loadProtobuf()
   function readMessage(name: string, data: Uint8Array, message: MessageValue): MessageValue {
-    for (const reader = Reader.create(data); reader.pos < reader.len; ) {
+    for (const reader = Reader.create(data); reader.pos < reader.len;) {
       budget.spend()
       const tag = guarded(() => reader.uint32())
       const member = findMember(symbols, name, tag >>> 3, budget)

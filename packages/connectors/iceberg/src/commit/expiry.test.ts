@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { Snapshot, SnapshotRef, TableMetadata } from '../spec/metadata.ts'
 import { expiredSnapshots } from './expiry.ts'
@@ -43,8 +43,8 @@ const tables = fc
     return { table, maxAgeMs, minCount }
   })
 
-it('expires exactly the own snapshots that no rule retains, and whose ancestors expire too', () => {
-  fc.assert(
+it('expires exactly the own snapshots that no rule retains, and whose ancestors expire too', async () => {
+  await fc.assert(
     fc.property(tables, ({ table, maxAgeMs, minCount }) => {
       const refs = Object.values(table.refs)
       const ancestorsOf = (id: number | bigint | undefined): Snapshot[] => {

@@ -85,7 +85,7 @@ export class PageReader {
 
   async #readHeader(): Promise<{ header: Header; start: number }> {
     const offset = this.#offset
-    for (let length = 1; ; ) {
+    for (let length = 1; ;) {
       const readAhead = this.#window === undefined ? this.#source.readAheadBytes : headerBytes
       const reader = readerOf(await this.#fetch(offset, offset + length, readAhead))
       try {

@@ -1,5 +1,5 @@
 import { Decimal, Temporal, type Value } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { currentSchema } from '../spec/metadata.ts'
 import { columnsOf, parsePrimitive, type Schema } from '../spec/schema.ts'
@@ -94,9 +94,9 @@ describe('a column', () => {
     expect(() => convert(type, 30_000_000)).toThrow('has no unit')
   })
 
-  it('parses timestamps as Temporal does', () => {
+  it('parses timestamps as Temporal does', async () => {
     const zones = fc.constantFrom('UTC', '+05:45', '-11:00')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(-(10n ** 16n), 10n ** 17n), zones, (micros, timeZone) => {
         const text = new Temporal.Instant(micros * 1000n).toString({ timeZone })
         expect(convert('timestamptz', text)).toBe(micros)
@@ -124,7 +124,7 @@ describe('evolution', () => {
   })
 
   it('makes room for every record, keeps the earlier columns, and converges', async () => {
-    const property = fc.asyncProperty(fc.array(document, { maxLength: 5 }), async (values) => {
+    const property = fc.property(fc.array(document, { maxLength: 5 }), async (values) => {
       const catalog = new MemoryCatalog()
       const schema = initialSchema({ schema: null, value: { id: 1 } }, options)
       await catalog.create('t', { schema, spec: { 'spec-id': 0, fields: [] }, properties: {} })

@@ -1,5 +1,5 @@
 import { Temporal } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AvroWriter, record, required } from './avro.ts'
 import {
@@ -36,13 +36,13 @@ describe('transforms', () => {
     expect(apply('bucket[2147483647]', type, value)).toBe(hash & 0x7fff_ffff)
   })
 
-  it('count years, months, days and hours as the calendar does, also before 1970', () => {
+  it('count years, months, days and hours as the calendar does, also before 1970', async () => {
     const micros = fc.bigInt(-(10n ** 17n), 10n ** 17n)
     const nearMidnight = fc
       .tuple(fc.bigInt(-999n, 999n), fc.bigInt(-1n, 1n))
       .map(([days, offset]) => days * 86_400_000_000n + offset)
     const epoch = new Temporal.PlainDate(1970, 1, 1)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(micros, nearMidnight), (value) => {
         const time = new Temporal.ZonedDateTime(value * 1000n, 'UTC')
         const days = epoch.until(time.toPlainDate()).days
@@ -67,8 +67,8 @@ describe('bounds', () => {
   const unit = fc.constantFrom('a', 'é', '\ud7ff', '\uffff', '😀', '\u{10ffff}')
   const bytes = fc.array(fc.constantFrom(0, 0xfe, 0xff)).map((array) => Buffer.from(array))
 
-  it('enclose a string or binary value after truncation', () => {
-    fc.assert(
+  it('enclose a string or binary value after truncation', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(fc.string({ unit }), bytes),
         fc.integer({ min: 1, max: 4 }),
@@ -86,10 +86,10 @@ describe('bounds', () => {
     expect([compareLiterals('\uffff', '😀'), compareLiterals(-0, 0)]).toEqual([-1, -1])
   })
 
-  it("encode decimals in the shortest two's complement", () => {
+  it("encode decimals in the shortest two's complement", async () => {
     const hex = [127n, 128n, -128n, -129n].map((value) => twosComplement(value).toString('hex'))
     expect(hex).toEqual(['7f', '0080', '80', 'ff7f'])
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(), (value) => fromTwosComplement(twosComplement(value)) === value),
     )
   })
@@ -150,7 +150,7 @@ describe('manifests', () => {
   )
 
   it('keep partitions and 64-bit ids exact, and summarize the partitions', async () => {
-    const property = fc.asyncProperty(int64, fc.array(partition), async (id, partitions) => {
+    const property = fc.property(int64, fc.array(partition), async (id, partitions) => {
       const entries = partitions.map((partition) => ({
         status: 0 as const,
         snapshot_id: id,

@@ -1,6 +1,6 @@
 import { RetriableError } from '@naru/connect-api'
 import { type DataSchema, Decimal, type Value } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { MissingFileError } from '../commit/table.ts'
 import { CopyHarness } from '../testing/copy-harness.ts'
@@ -224,5 +224,5 @@ async function simulate(seed: number): Promise<void> {
 
 it('a copy equals its source, despite DDL, zombies, lost responses and a compactor', async () => {
   const numRuns = process.env['NARU_EXTENDED'] === '1' ? 25 : 4
-  await fc.assert(fc.asyncProperty(fc.nat(), simulate), { numRuns, endOnFailure: true })
+  await fc.assert(fc.property(fc.nat(), simulate), { numRuns, endOnFailure: true })
 })

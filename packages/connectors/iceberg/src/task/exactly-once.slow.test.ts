@@ -1,5 +1,5 @@
 import { type RawConfig, RetriableError } from '@naru/connect-api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Harness } from '../testing/harness.ts'
 import { commitFaults } from '../testing/memory-catalog.ts'
@@ -112,7 +112,7 @@ it.each(Object.entries(routings))(
   async (_, routing) => {
     const numRuns = process.env['NARU_EXTENDED'] === '1' ? 150 : 6
     await fc.assert(
-      fc.asyncProperty(fc.nat(), (seed) => simulate(routing, seed)),
+      fc.property(fc.nat(), (seed) => simulate(routing, seed)),
       { numRuns, endOnFailure: true },
     )
   },

@@ -68,7 +68,7 @@ function elementsOf(document: Buffer): Element[] {
   if (end < 4 || document.readInt32LE() !== document.length || document[end] !== 0)
     throw malformed()
   const elements: Element[] = []
-  for (let at = 4; at < end; ) {
+  for (let at = 4; at < end;) {
     const type = document[at] as number
     const start = document.indexOf(0, at + 1) + 1
     const size = sizeOf(type, document, start)

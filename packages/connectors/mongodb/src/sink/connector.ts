@@ -87,7 +87,7 @@ async function writeInOrder(
   context: Context,
 ) {
   const batchSize = maxBatchSize || writes.length
-  for (let start = 0; start < writes.length; ) {
+  for (let start = 0; start < writes.length;) {
     const batch = writes.slice(start, start + batchSize)
     const rejection = await collection
       // Every document has its id, which the driver would not find in a `Map`.

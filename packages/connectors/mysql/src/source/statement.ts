@@ -274,7 +274,7 @@ class Parser {
     const calls = new Map<string, TableName>()
     const databases = new Set([this.#database])
     this.#tokens = new TokenWindow(() => tokenize(this.#sql, this.#sqlMode, true))
-    for (this.#at = 0; this.#tokens.get(this.#at); ) {
+    for (this.#at = 0; this.#tokens.get(this.#at);) {
       if (this.#tokens.get(this.#at)?.name === undefined) {
         this.#at++
         continue

@@ -89,5 +89,5 @@ function columnOf(row: { name: string; declared: string; base: string; isArray: 
 
 /** Events have neither nested arrays nor other bounds. */
 function split(text: string): (string | null)[] | undefined {
-  return /^\{(?!\{)/.test(text) ? parseArray(text) : undefined
+  return /^\{(?!\{)/.test(text) ? (parseArray(text) as (string | null)[]) : undefined
 }

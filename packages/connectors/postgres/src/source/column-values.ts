@@ -51,7 +51,8 @@ export function initialValue(
     // The text has the format of the column's type. That of a `timestamp` is no `timestamptz`.
     if (column.typeOid !== typeOid) return unknownValue
     try {
-      const [text = null] = parseArray(missingValue)
+      // The only element is a string even for an array, which PostgreSQL quotes.
+      const [text = null] = parseArray(missingValue) as (string | null)[]
       return text === null ? null : type.convert(text)
     } catch {
       return unknownValue

@@ -154,9 +154,9 @@ function arrayType({ schema, convert }: ColumnType): ColumnType {
     schema: { type: 'array', items: { ...schema, optional: true } },
     convert(text) {
       if (text.startsWith('[')) throw new DataError('an array must start at index 1')
-      return parseArray(text).map((item: unknown) => {
+      return parseArray(text).map((item) => {
         if (Array.isArray(item)) throw new DataError('multidimensional arrays are not supported')
-        return item === null ? null : convert(item as string)
+        return item === null ? null : convert(item)
       })
     },
   }

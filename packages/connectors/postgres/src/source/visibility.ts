@@ -27,7 +27,7 @@ export async function awaitVisible(
   client: pg.Client,
   xids: readonly number[],
 ): Promise<boolean> {
-  for (const deadline = clock.monotonic() + visibility.timeoutMs; ; ) {
+  for (const deadline = clock.monotonic() + visibility.timeoutMs; ;) {
     const [{ text }] = (await client.query('SELECT txid_current_snapshot()::text AS text')).rows
     const [, next = 0, ...running] = (text.match(/\d+/g) as string[]).map((xid) =>
       Number(BigInt.asUintN(32, BigInt(xid))),

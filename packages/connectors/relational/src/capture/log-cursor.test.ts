@@ -1,5 +1,5 @@
 import type { SourcePosition } from '@naru/connect-api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { LogCursor } from './log-cursor.ts'
 
@@ -18,8 +18,8 @@ function replay(sizes: readonly number[], offset: SourcePosition, maxSteps: numb
   return { delivered, offset: cursor.offset }
 }
 
-it('delivers each change once, wherever reading is interrupted', () => {
-  fc.assert(
+it('delivers each change once, wherever reading is interrupted', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(5)), fc.array(fc.nat(8)), (sizes, interruptions) => {
       let offset: SourcePosition = { next: 0 }
       const delivered = [...interruptions, Infinity].flatMap((steps) => {

@@ -56,7 +56,7 @@ export class LockMonitor implements Disposable {
 
   async #run({ clock, logger }: CaptureContext, holder: LockHolder): Promise<void> {
     const { signal } = this.#disposal
-    for (let intervalMs = 0, isBlocking = false; !isBlocking; ) {
+    for (let intervalMs = 0, isBlocking = false; !isBlocking;) {
       await sleep(clock, Math.max(minIntervalMs, Math.min(intervalMs, maxIntervalMs)), signal)
       if (signal.aborted) return
       const startMs = clock.monotonic()

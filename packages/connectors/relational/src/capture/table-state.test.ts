@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { nextState, type TableChange, type TableShape, type TableState } from './table-state.ts'
 import { lacksRows } from './table-version.ts'
@@ -26,7 +26,7 @@ const shapeOf = (table: Table): TableShape => ({
   isReadable: true,
 })
 
-it('tells a sink that misses versions of every change that it cannot derive', () => {
+it('tells a sink that misses versions of every change that it cannot derive', async () => {
   const property = fc.property(fc.array(statement), fc.boolean(), (statements, mayReload) => {
     const table = new Map([['id', { type: 'int32', values: 1 }]])
     const next = (state: TableState | undefined, change: TableChange, nowMs: number) =>
@@ -72,5 +72,5 @@ it('tells a sink that misses versions of every change that it cannot derive', ()
       copy = { state, table: new Map(table), hasOldRows: false }
     }
   })
-  fc.assert(property, { numRuns: 1000 })
+  await fc.assert(property, { numRuns: 1000 })
 })

@@ -1,6 +1,6 @@
 import { parseConfig } from '@naru/connect-api/internal'
 import { Temporal } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { sqlValue } from '../sink/sql-values.ts'
 import { captureKeys } from './capture-config.ts'
@@ -8,10 +8,10 @@ import { dateType, timestampType, timeType } from './temporal-types.ts'
 
 const configOf = (mode: string) => parseConfig(captureKeys, { 'time.precision.mode': mode }).config
 
-it('converts timestamps to microseconds, which a sink converts back', () => {
+it('converts timestamps to microseconds, which a sink converts back', async () => {
   const { schema, convert } = timestampType(configOf('adaptive'), 6)
   const years1To9999 = fc.bigInt(-62_135_596_800_000_000n, 253_402_300_799_999_999n)
-  fc.assert(
+  await fc.assert(
     fc.property(years1To9999, (micros) => {
       const text = new Temporal.Instant(micros * 1000n).toString().replace('T', ' ').slice(0, -1)
       expect(convert(text)).toBe(micros)

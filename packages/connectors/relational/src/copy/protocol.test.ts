@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { afterLoad, nextState, type TableChange } from '../capture/table-state.ts'
 import {
@@ -192,7 +192,7 @@ const action = fc.oneof(
 
 it.each(['marks', 'a draft'])(
   'a copy with %s has every lasting row after each step, and ends equal to its source',
-  (method) => {
+  async (method) => {
     const scenario = fc.array(fc.tuple(action, fc.nat(14)), { maxLength: 120, size: 'max' })
     const property = fc.property(scenario, (steps) => {
       const source = new Source()
@@ -216,7 +216,7 @@ it.each(['marks', 'a draft'])(
       expect([sink.rows, sink.copy.load]).toEqual([source.rows, undefined])
       expect(source.state.cleared > 0).toBe(steps.some(([name]) => name === 'truncate'))
     })
-    fc.assert(property, { numRuns: 1000 })
+    await fc.assert(property, { numRuns: 1000 })
   },
 )
 

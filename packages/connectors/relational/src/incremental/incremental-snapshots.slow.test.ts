@@ -1,6 +1,6 @@
 import type { ConnectRecord, SourcePosition } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type CaptureContext, captureKeys } from '../capture/capture-config.ts'
 import { CapturedTable } from '../capture/captured-table.ts'
@@ -192,7 +192,7 @@ async function replicate(
 }
 
 it('emits each row at most once, as of its place in the log, and leaves an equal copy', async () => {
-  const property = fc.asyncProperty(ticks, fc.integer({ min: 1, max: 6 }), async (all, size) => {
+  const property = fc.property(ticks, fc.integer({ min: 1, max: 6 }), async (all, size) => {
     const context = contextOf(size)
     const model = new Model(context, all)
     const request = { id: 'a', tables: ['s.t'], conditions: [], stopped: [] }
@@ -207,7 +207,7 @@ it('emits each row at most once, as of its place in the log, and leaves an equal
 
 it('resends requested keys, and deletes only those that have no row at that place', async () => {
   const damage = fc.uniqueArray(fc.nat(ids + 1), { minLength: 1 })
-  const property = fc.asyncProperty(ticks, damage, async (all, damaged) => {
+  const property = fc.property(ticks, damage, async (all, damaged) => {
     const keys = [...damaged, 'not a number', 2 ** 40].map((id) => [String(id)])
     const context = { ...contextOf(1), resendRequest: () => ({ id: 'a', table: 's.t', keys }) }
     const model = new Model(context, all)

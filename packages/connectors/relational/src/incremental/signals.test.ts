@@ -1,5 +1,5 @@
 import { DataError } from '@naru/connect-api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compileFilter } from './row-filter.ts'
 import { parseSignal, type Signal, tablePattern } from './signals.ts'
@@ -22,7 +22,7 @@ describe('parseSignal', () => {
     expect(() => execute(data)).toThrow(message)
   })
 
-  it('throws only DataError', () => {
+  it('throws only DataError', async () => {
     const names = fc.constantFrom('data-collections', 'additional-conditions', 'type', 'message')
     const types = fc.oneof(
       fc.constantFrom('execute-snapshot', 'stop-snapshot', 'log'),
@@ -36,7 +36,7 @@ describe('parseSignal', () => {
         expect(error).toBeInstanceOf(DataError)
       }
     })
-    fc.assert(property, { numRuns: 1000 })
+    await fc.assert(property, { numRuns: 1000 })
   })
 
   it('matches quoted names literally, and patterns without backtracking', () => {

@@ -94,7 +94,7 @@ class Poller {
     const { clock, logger, signal } = this.#context
     const startMs = clock.monotonic()
     const pending = await this.#database.barrier()
-    for (let warnings = 0; ; ) {
+    for (let warnings = 0; ;) {
       const transactions = await pending()
       if (transactions.length === 0) return
       const waitedMs = Math.round(clock.monotonic() - startMs)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type ColumnLimits, fits, integerLimits, widen } from './column-limits.ts'
 import type { SqlValue } from './sql-values.ts'
@@ -31,10 +31,10 @@ it.each<[ColumnLimits, exact: SqlValue[], inexact: SqlValue[]]>([
   expect([...exact, ...inexact].filter((value) => fits(limits, value, null))).toEqual(exact)
 })
 
-it('widens a decimal for a value without narrowing it for another', () => {
+it('widens a decimal for a value without narrowing it for another', async () => {
   const digits = fc.integer({ min: 0, max: 6 })
   const text = fc.tuple(fc.integer(), digits).map(([unscaled, scale]) => `${unscaled}e-${scale}`)
-  fc.assert(
+  await fc.assert(
     fc.property(digits, digits, text, text, (whole, scale, value, other) => {
       const limits = { kind: 'decimal', whole, scale } as const
       const candidates = widen(limits, value, { type: 'decimal', precision: 3, scale: 1 })

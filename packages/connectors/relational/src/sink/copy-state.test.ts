@@ -1,5 +1,5 @@
 import { ConnectError } from '@naru/connect-api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { noVersions, type TableVersion } from '../capture/table-version.ts'
 import { admit, type CopyState, columnOf, isReady, type Origin, transition } from './copy-state.ts'
@@ -150,7 +150,7 @@ const truncation = { op: 'truncate', key: [], cells: [] } as const
 const idsOf = (copy: Copy) => [...copy.rows.keys()]
 
 describe('a copy', () => {
-  it('equals its source for any order of partitions, batch ends and redeliveries', () => {
+  it('equals its source for any order of partitions, batch ends and redeliveries', async () => {
     const rowOps = ['write', 'write', 'write', 'read', 'delete', 'tombstone'] as const
     const op = fc.constantFrom(...rowOps, 'truncate', 'add', 'drop', 'retype', 'rekey')
     const scenario = fc.array(fc.tuple(op, fc.nat(5)), { maxLength: 30, size: 'max' })
@@ -188,7 +188,7 @@ describe('a copy', () => {
         expect(new Map(withoutKeys)).toEqual(source.columns)
       },
     )
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   })
 
   it('stops at a rewrite without a reload, whichever partition comes first', () => {

@@ -1,6 +1,6 @@
 import { silentLogger } from '@naru/base'
 import type { Clock } from '@naru/connect-api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Blocker, LockTimeout } from './blockers.ts'
 import { LockWaits } from './lock-waits.ts'
@@ -41,7 +41,7 @@ function setUp(blocker: Blocker) {
 }
 
 it('spends at most a quarter of the time on locked tables, however many there are', async () => {
-  const property = fc.asyncProperty(fc.integer({ min: 1, max: 40 }), async (tables) => {
+  const property = fc.property(fc.integer({ min: 1, max: 40 }), async (tables) => {
     const { world, succeeds } = setUp({ name: 'connection 7' })
     for (; world.nowMs < 1_000_000; world.nowMs += 2000)
       for (let table = 0; table < tables; table++) await succeeds(String(table))

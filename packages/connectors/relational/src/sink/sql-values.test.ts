@@ -1,12 +1,12 @@
 import { Temporal } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { sqlValue } from './sql-values.ts'
 
 const counted = { type: 'int64', name: 'io.debezium.time.MicroTimestamp' } as const
 const zoned = { type: 'string', name: 'io.debezium.time.ZonedTimestamp' } as const
 
-it('formats a timestamp alike in each of its representations', () => {
+it('formats a timestamp alike in each of its representations', async () => {
   const counts = fc.bigInt({ min: -(10n ** 17n), max: 3n * 10n ** 17n })
   const property = fc.property(counts, fc.constantFrom(1n, 1000n, 10n ** 7n), (count, unit) => {
     const micros = count - (count % unit)
@@ -15,6 +15,6 @@ it('formats a timestamp alike in each of its representations', () => {
     expect(sqlValue(counted, micros)).toBe(expected)
     expect(sqlValue(zoned, instant.toString({ fractionalSecondDigits: 6 }))).toBe(expected)
   })
-  fc.assert(property)
+  await fc.assert(property)
   expect(() => sqlValue(zoned, '2026-02-30T00:00:00Z')).toThrow()
 })

@@ -84,7 +84,7 @@ export class TableIsolation {
    * lock stops the partition at the start of the slice, since a search would wait for it again.
    */
   async #putUntilFailure(records: readonly SinkRecord[]): Promise<void> {
-    for (let start = 0, size = 1; start < records.length; ) {
+    for (let start = 0, size = 1; start < records.length;) {
       const error = await this.#attempt(records.slice(start, start + size))
       if (error === undefined) {
         start += size

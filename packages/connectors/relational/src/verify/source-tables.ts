@@ -171,7 +171,7 @@ export class CapturedTables<Raw> implements SourceTables {
 
   async *#scanPart(part: string, shape: string): AsyncGenerator<SourceRow[]> {
     const { session } = this.#reader
-    for (let after: ChunkKey | undefined; ; ) {
+    for (let after: ChunkKey | undefined; ;) {
       const start = after
       const condition = ({ key }: ChunkTable<Raw>) =>
         start === undefined ? 'TRUE' : compareKey(session, key, '>', start)

@@ -37,7 +37,7 @@ export class ChunkReader {
     if (size < 0 || size > maxBlockBytes)
       throw new RangeError(`a block must have 0 to ${maxBlockBytes} bytes, got ${size}`)
     const parts = [this.#buffered]
-    for (let length = this.#buffered.length; length < size; ) {
+    for (let length = this.#buffered.length; length < size;) {
       const { done, value } = await this.#chunks.next()
       if (done) break
       parts.push(value)
@@ -74,7 +74,7 @@ async function* zstdPieces(chunks: Chunks): Chunks {
     const dictionaryIdBytes = (1 << (descriptor & 3)) >> 1
     yield start
     yield await reader.take(1 - isSingleSegment + dictionaryIdBytes + contentSizeBytes)
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const header = await reader.take(3)
       const bits = header.readUIntLE(0, 3)
       const isRepeatedByte = ((bits >> 1) & 3) === 1

@@ -2,7 +2,7 @@ import { gzipSync } from 'node:zlib'
 import type { ConnectRecord, RawConfig } from '@naru/connect-api'
 import { SinkDriver, type SinkInput, SourceDriver } from '@naru/connect-api/testing'
 import { type DataSchema, Decimal, nullData, Temporal, type Value } from '@naru/data'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Interceptor, MemoryStore } from '../testing/memory-store.ts'
 import { split } from './chunks.ts'
@@ -68,12 +68,12 @@ describe('a restore', () => {
         inputs: fc.array(input, { minLength: 1, maxLength: 12 }),
         flushSize: fc.integer({ min: 1, max: 6 }),
         batchSize: fc.integer({ min: 1, max: 3 }),
-        delays: fc.infiniteStream(fc.nat(12)),
+        delays: fc.iterator(fc.nat(12), { minLength: Infinity }),
       })
-      const check = fc.asyncProperty(scenario, async ({ inputs, flushSize, batchSize, delays }) => {
+      const check = fc.property(scenario, async ({ inputs, flushSize, batchSize, delays }) => {
         const store = new MemoryStore()
         const delayed: Interceptor = async (_, operation) => {
-          for (let turns = delays.next().value; turns > 0; turns--) await new Promise(setImmediate)
+          for (let turns = delays.next().value!; turns > 0; turns--) await new Promise(setImmediate)
           return operation()
         }
         const config = { 'format.class': format, 'keys.format.class': 'json' }
@@ -93,7 +93,7 @@ describe('a restore', () => {
           isWritten = true
         })
         const restored: ConnectRecord[] = []
-        for (let isDone = false; !isDone; ) {
+        for (let isDone = false; !isDone;) {
           const wasWritten = isWritten
           const batch = await source.next()
           restored.push(...(batch?.records ?? []))
@@ -276,7 +276,7 @@ describe('generic mode', () => {
 it('splits at a separator wherever the chunks end', async () => {
   const letters = (minLength: number) => fc.string({ unit: fc.constantFrom('a', 'b'), minLength })
   await fc.assert(
-    fc.asyncProperty(fc.array(letters(0)), letters(1), async (pieces, separator) => {
+    fc.property(fc.array(letters(0)), letters(1), async (pieces, separator) => {
       const chunks = ReadableStream.from(pieces.map((piece) => Buffer.from(piece)))
       const expected = pieces.join('').split(separator)
       if (expected.at(-1) === '') expected.pop()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatPartitions } from '../testing/consumer.ts'
 import { runAssignor } from '../testing/run-assignor.ts'
@@ -124,7 +124,7 @@ describe('uniform', () => {
     expect(retained(two)).toEqual([4, 4])
   })
 
-  it('assigns each partition to one subscriber with optimal balance', () => {
+  it('assigns each partition to one subscriber with optimal balance', async () => {
     const scenario = fc.record({
       topics: fc.record({
         t: fc.integer({ min: 1, max: 3 }),
@@ -140,7 +140,7 @@ describe('uniform', () => {
         { minLength: 1, maxLength: 4 },
       ),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(scenario, ({ topics, steps }) => {
         let assignments: ReadonlyMap<string, Partitions> = new Map()
         for (const subscriptions of steps) {
@@ -159,7 +159,7 @@ describe('uniform', () => {
     )
   })
 
-  it('leaves no cost-reducing path, and does not change its own result', () => {
+  it('leaves no cost-reducing path, and does not change its own result', async () => {
     const property = fc.property(stepSequences(12), (steps) => {
       let assignments: ReadonlyMap<string, Partitions> = new Map()
       for (const { topics, subscriptions } of steps) {
@@ -173,10 +173,10 @@ describe('uniform', () => {
         )
       }
     })
-    fc.assert(property, { numRuns: 200 })
+    await fc.assert(property, { numRuns: 200 })
   })
 
-  it('retains as many partitions as balance allows if all members have one subscription', () => {
+  it('retains as many partitions as balance allows if all members have one subscription', async () => {
     const property = fc.property(stepSequences(1), (steps) => {
       let before: ReadonlyMap<string, Partitions> = new Map()
       for (const { topics, subscriptions } of steps) {
@@ -196,7 +196,7 @@ describe('uniform', () => {
         before = after
       }
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
   it('moves only what new members with an extra topic need', () => {
@@ -212,7 +212,7 @@ describe('uniform', () => {
 })
 
 describe('range', () => {
-  it('deals the sizes of the ranges to the subscribers in order', () => {
+  it('deals the sizes of the ranges to the subscribers in order', async () => {
     const property = fc.property(stepSequences(12), (steps) => {
       for (const { topics, subscriptions } of steps) {
         const assignments = assign('range', topics, subscriptions)
@@ -226,7 +226,7 @@ describe('range', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: 50 })
+    await fc.assert(property, { numRuns: 50 })
   })
 
   it('co-partitions topics across members sorted by id', () => {

@@ -4,7 +4,7 @@
  */
 import { assert } from '@naru/base'
 import { isError } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { Consumer, formatPartitions } from '../testing/consumer.ts'
 import { CoordinatorHarness } from '../testing/coordinator-harness.ts'
@@ -211,13 +211,13 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 
 it('no partition has two consumers, and every rebalance converges', () => simulate())
 
-it('the same holds if the group changes while its assignment is computed', () => {
+it('the same holds if the group changes while its assignment is computed', async () => {
   using _ = vi.spyOn(PendingTarget.prototype, 'visitsPerStep', 'get').mockReturnValue(8)
-  simulate()
+  await simulate()
 })
 
-function simulate(): void {
-  fc.assert(
+async function simulate(): Promise<void> {
+  await fc.assert(
     fc.property(fc.array(steps, { minLength: 20, maxLength: 80 }), (all) => {
       const simulation = new Simulation()
       for (const step of all) {

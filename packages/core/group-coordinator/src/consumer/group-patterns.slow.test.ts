@@ -1,5 +1,5 @@
 import { compilePattern } from '@naru/patterns'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { defaultGroupSettings } from '../settings.ts'
 import { Consumer } from '../testing/consumer.ts'
@@ -18,7 +18,7 @@ const action = fc.oneof(
   fc.record({ unrelated: fc.constantFrom(0, 0, 0, 1_001) }),
 )
 
-it('finds the matches of the current patterns, whatever changes between its steps', () => {
+it('finds the matches of the current patterns, whatever changes between its steps', async () => {
   using matcher = spyOnMatches()
   const property = fc.property(fc.array(action, { minLength: 40, size: 'medium' }), (actions) => {
     const existing = new Map<string, GroupTopic>()
@@ -67,7 +67,7 @@ it('finds the matches of the current patterns, whatever changes between its step
     while (steps !== undefined || !patterns.isCurrent(topics)) step()
     check()
   })
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
 })
 
 describe('a group with a pattern', () => {

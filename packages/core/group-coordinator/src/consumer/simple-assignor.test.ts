@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { runAssignor } from '../testing/run-assignor.ts'
 import type { AssignorMember } from './assignor.ts'
@@ -52,9 +52,9 @@ function expectBalanced(members: Subscriptions, sizes: Counts, targets: Targets)
   }
 }
 
-it('balances each topic among its subscribers, whatever the previous assignment', () => {
+it('balances each topic among its subscribers, whatever the previous assignment', async () => {
   const scenario = fc.array(fc.tuple(subscriptions, counts), { minLength: 1, maxLength: 5 })
-  fc.assert(
+  await fc.assert(
     fc.property(scenario, (steps) => {
       let targets: Targets = new Map()
       for (const [members, sizes] of steps) {
@@ -67,8 +67,8 @@ it('balances each topic among its subscribers, whatever the previous assignment'
   )
 })
 
-it('balances the totals of members with equal subscriptions as they join', () => {
-  fc.assert(
+it('balances the totals of members with equal subscriptions as they join', async () => {
+  await fc.assert(
     fc.property(counts, (sizes) => {
       let targets: Targets = new Map()
       for (let count = 1; count <= 20; count++) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import type { Holding } from '../limits/index.ts'
 import { Consumer } from '../testing/consumer.ts'
@@ -12,10 +12,10 @@ function stateBytes(harness: CoordinatorHarness): number {
   return (result as Holding[]).reduce((total, { bytes }) => total + bytes, 0)
 }
 
-it('topic lists keep their names and their union, also if their checksums collide', () => {
+it('topic lists keep their names and their union, also if their checksums collide', async () => {
   // The lists ['a', 'b'] and ['a,b'] have the same checksum.
   const list = fc.subarray(['a', 'a,b', 'b', 'c'])
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(list, fc.nat()), { size: 'medium' }), (steps) => {
       const onNamesChanged = vi.fn()
       const lists = new TopicLists(onNamesChanged)

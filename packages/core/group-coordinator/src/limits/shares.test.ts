@@ -1,6 +1,6 @@
 import { anonymousPrincipal } from '@naru/base'
 import { kafkaErrors } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Consumer } from '../testing/consumer.ts'
 import { CoordinatorHarness } from '../testing/coordinator-harness.ts'
@@ -127,7 +127,7 @@ const step = fc.record({
   groupId: fc.constantFrom('a', 'b', 'c'),
 })
 
-it('the shares add up to the size of the state, and are free again once it is gone', () => {
+it('the shares add up to the size of the state, and are free again once it is gone', async () => {
   const bytesOf = (harness: CoordinatorHarness) =>
     measure(harness).reduce((sum, { bytes }) => sum + bytes, 0)
   const reference = flood(setUp(), alice)
@@ -153,5 +153,5 @@ it('the shares add up to the size of the state, and are free again once it is go
     expect(measure(shared)).toEqual([])
     expect(flood(shared, alice)).toBe(reference)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

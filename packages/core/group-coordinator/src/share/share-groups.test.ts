@@ -1,5 +1,5 @@
 import { isError, type Result, staticShareMemberId } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type ConsumerGroupView,
@@ -287,7 +287,7 @@ describe('an empty share group', () => {
   })
 })
 
-it('restores the same groups from any sequence of operations, with or without compaction', () => {
+it('restores the same groups from any sequence of operations, with or without compaction', async () => {
   const memberId = fc.constantFrom('a', 'b', 'c')
   const step = fc.oneof(
     memberId.map((id) => (harness: ShareHarness) => harness.send({ memberId: id, rackId: id })),
@@ -307,7 +307,7 @@ it('restores the same groups from any sequence of operations, with or without co
       ? view.name
       : { ...view, members: view.members.toSorted((a, b) => a.memberId.localeCompare(b.memberId)) },
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25, size: 'max' }), (steps) => {
       const harness = new ShareHarness()
       for (const run of steps) {

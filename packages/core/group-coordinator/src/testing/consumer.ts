@@ -77,7 +77,7 @@ export class Consumer {
 
   /** Heartbeats until the response stops changing, acknowledging revocations immediately. */
   reconcile(): string {
-    for (let previous = ''; ; ) {
+    for (let previous = ''; ;) {
       const current = this.heartbeat(this.epoch === 0 ? {} : { owned: this.owned })
       if (current === previous) return formatPartitions(this.owned)
       previous = current

@@ -1,6 +1,6 @@
 import { type Acl, type AclFilter, matchesAclFilter } from '@naru/model'
 import { aclFilterFields } from '@naru/protocol'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
 import { imageRecords, isSnapshot, restoreImage } from '../records/image-records.ts'
@@ -49,7 +49,7 @@ it.each<[AclFilter, Acl[]]>([
   expect([...cluster.image.acls.values()]).toEqual(remaining)
 })
 
-it('reports for each of several filters the ACLs that it matches alone', () => {
+it('reports for each of several filters the ACLs that it matches alone', async () => {
   const acls = [orders, prefixed, wildcard, { ...orders, principal: 'User:bob' }]
   create(...acls)
   const filter = fc.record(
@@ -60,7 +60,7 @@ it('reports for each of several filters the ACLs that it matches alone', () => {
     },
     { requiredKeys: [] },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(filter, fc.constantFrom(...acls))), (filters) => {
       const matches = filters.map((each) => acls.filter((acl) => matchesAclFilter(each, acl)))
       const { response } = decideDeleteAcls(cluster.image, {

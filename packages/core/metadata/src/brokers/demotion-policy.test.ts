@@ -1,5 +1,5 @@
 import { autoDemotionKey } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { directoryOfBroker, idOf, TestCluster } from '../testing/cluster.ts'
 import { DemotionPolicy } from './demotion-policy.ts'
@@ -248,13 +248,13 @@ describe('broken links', () => {
     expect(controller.run(60_000)).toEqual([])
   })
 
-  it('demote exactly the minority that is cut off from all others', () => {
+  it('demote exactly the minority that is cut off from all others', async () => {
     const sickSets = fc.integer({ min: 3, max: 7 }).chain((size) => {
       const nodeIds = Array.from({ length: size }, (_, index) => index + 1)
       const sick = fc.subarray(nodeIds, { minLength: 1, maxLength: Math.floor((size - 1) / 2) })
       return fc.tuple(fc.constant(nodeIds), sick, fc.boolean())
     })
-    fc.assert(
+    await fc.assert(
       fc.property(sickSets, ([nodeIds, sick, reachEachOther]) => {
         const controller = new Controller(nodeIds.length)
         const peers = nodeIds.filter((id) => !reachEachOther || !sick.includes(id))

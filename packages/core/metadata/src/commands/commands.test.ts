@@ -1,6 +1,6 @@
 import { DecodeError } from '@naru/base'
 import { isError, kafkaErrors, zeroTopicId } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
 import { replay } from '../records/replay.ts'
@@ -123,7 +123,7 @@ it('responses and rejections round-trip through the codec', () => {
   expect(decodeResult('createTopic', encodeResult('createTopic', rejected))).toEqual(rejected)
 })
 
-it('corrupt or truncated commands fail with DecodeError', () => {
+it('corrupt or truncated commands fail with DecodeError', async () => {
   const tryDecode = (bytes: Buffer) => {
     try {
       return decodeCommand(bytes)
@@ -139,7 +139,7 @@ it('corrupt or truncated commands fail with DecodeError', () => {
       bytes[index % bytes.length] = byte
       return bytes
     })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(fc.uint8Array(), corrupted),
       (bytes) => void tryDecode(Buffer.from(bytes)),

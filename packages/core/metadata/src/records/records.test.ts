@@ -1,6 +1,6 @@
 import { DecodeError } from '@naru/base'
 import { electionCauses } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { emptyImage } from '../image.ts'
 import { remainingCause } from '../partition-image.ts'
@@ -145,16 +145,16 @@ const partitionStates = fc.record({
   partitions: fc.array(fc.record(state), { maxLength: 3 }),
 })
 
-it('partition records round-trip', () => {
+it('partition records round-trip', async () => {
   const compact: fc.Arbitrary<MetadataRecord> = fc.oneof(partitions, partitionStates)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(compact), (records) => {
       expect(decodeMetadataRecords(encodeMetadataRecords(records))).toEqual(records)
     }),
   )
 })
 
-it('arbitrary bytes either decode or throw DecodeError', () => {
+it('arbitrary bytes either decode or throw DecodeError', async () => {
   const corrupted = (original: Buffer) =>
     fc.record({ index: fc.nat(original.length - 1), byte: fc.nat(255) }).map(({ index, byte }) => {
       const bytes = Buffer.from(original)
@@ -167,7 +167,7 @@ it('arbitrary bytes either decode or throw DecodeError', () => {
     corrupted(version0Bytes),
     fc.array(compact).chain((records) => corrupted(encodeMetadataRecords(records))),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(bytesOf, (bytes) => {
       try {
         decodeMetadataRecords(bytes)

@@ -1,5 +1,5 @@
 import { historyOf, LEADER_EPOCHS_PER_HISTORY } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { cloneImage, emptyImage } from '../image.ts'
 import { imageRecords, restoreImage } from '../records/image-records.ts'
@@ -67,7 +67,7 @@ it('starts once, however many brokers report the same parent', () => {
   expect(history).toMatchObject({ id: BigInt(nowMs), parentId: 0n, cause: 'store-ahead' })
 })
 
-it('skips the epochs and producer ids of its parent, whatever the clock says', () => {
+it('skips the epochs and producer ids of its parent, whatever the clock says', async () => {
   const clocks = fc.array(fc.integer({ min: 0, max: Date.UTC(2200, 0) }), { maxLength: 3 })
   const property = fc.property(clocks, (times) => {
     cluster = new TestCluster(1, 2, 3)
@@ -83,7 +83,7 @@ it('skips the epochs and producer ids of its parent, whatever the clock says', (
       expect(historyIdOf(cluster.image)).toBeGreaterThan(historyIdOf(parent))
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 describe('the first leader epoch', () => {
@@ -100,7 +100,7 @@ describe('the first leader epoch', () => {
     return highestLeaderEpoch(image)
   }
 
-  it('leaves room for 250,000 elections before clients infer another history', () => {
+  it('leaves room for 250,000 elections before clients infer another history', async () => {
     const property = fc.property(epochs, epochs, ages, (own, used, age) => {
       const first = firstEpoch(own, used, age)
       expect(historyOf(first + 250_000)).toBe(historyOf(first))
@@ -108,15 +108,15 @@ describe('the first leader epoch', () => {
       expect(first).toBeGreaterThanOrEqual(Math.min(least, maxLeaderEpoch))
       expect(first + LEADER_EPOCHS_PER_HISTORY).toBeLessThan(2 ** 31)
     })
-    fc.assert(property, { examples: [[0, 0, 999_999]] })
+    await fc.assert(property, { examples: [[0, 0, 999_999]] })
   })
 
-  it('rises by at least one per second between two restores from one copy', () => {
+  it('rises by at least one per second between two restores from one copy', async () => {
     const property = fc.property(fc.nat(10 ** 9), ages, fc.nat(10 ** 6), (own, age, later) => {
       const gap = firstEpoch(own, 0, age + later) - firstEpoch(own, 0, age)
       expect(gap).toBeGreaterThanOrEqual(later)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 })
 

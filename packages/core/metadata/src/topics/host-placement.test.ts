@@ -1,5 +1,5 @@
 import { isError } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 import { placeReplicas } from './placement.ts'
@@ -41,13 +41,13 @@ function create(cluster: TestCluster, replicationFactor = -1) {
 const partitionsOf = ({ image }: TestCluster) => image.topics.get('orders')?.partitions ?? []
 
 describe('placement on hosts', () => {
-  it('uses distinct hosts and as many racks as possible, whichever brokers are down', () => {
+  it('uses distinct hosts and as many racks as possible, whichever brokers are down', async () => {
     const host = fc.record({
       shards: fc.integer({ min: 1, max: 4 }),
       rack: fc.constantFrom('a', 'b', 'c', null),
     })
     const layout = fc.array(host, { minLength: 1, maxLength: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(layout, fc.nat(), fc.array(fc.nat()), (hosts, factor, down) => {
         const cluster = clusterOf(hosts)
         const [, ...others] = cluster.image.brokers.keys()
@@ -66,10 +66,10 @@ describe('placement on hosts', () => {
     )
   })
 
-  it('is exactly even and never mixes shard numbers if the hosts are equal', () => {
+  it('is exactly even and never mixes shard numbers if the hosts are equal', async () => {
     const size = fc.integer({ min: 1, max: 4 })
     const rackCount = fc.integer({ min: 1, max: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(
         rackCount,
         size,
@@ -90,9 +90,9 @@ describe('placement on hosts', () => {
     )
   })
 
-  it('is as even as the hosts allow if their sizes differ', () => {
+  it('is as even as the hosts allow if their sizes differ', async () => {
     const layout = fc.array(fc.integer({ min: 1, max: 6 }), { minLength: 3, maxLength: 5 })
-    fc.assert(
+    await fc.assert(
       fc.property(layout, fc.integer({ min: 2, max: 3 }), (sizes, factor) => {
         const placed = place(sizes, factor, 60)
         // A host holds at most one replica per partition, and the smaller hosts share the rest.

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { placeReplicas } from './placement.ts'
 
@@ -11,9 +11,9 @@ const countsOf = (values: readonly unknown[]) =>
 
 const seed = fc.nat({ max: 1000 })
 
-it('spans as many racks as possible, even if their sizes differ', () => {
+it('spans as many racks as possible, even if their sizes differ', async () => {
   const layout = fc.array(fc.constantFrom('a', 'b', 'c', null), { minLength: 1, maxLength: 9 })
-  fc.assert(
+  await fc.assert(
     fc.property(layout, seed, seed, (racks, factor, start) => {
       const replicationFactor = 1 + (factor % racks.length)
       const options = { firstPartition: 0, count: 30, replicationFactor, start }
@@ -26,9 +26,9 @@ it('spans as many racks as possible, even if their sizes differ', () => {
   )
 })
 
-it('balances leaders and replicas exactly if the racks are equal', () => {
+it('balances leaders and replicas exactly if the racks are equal', async () => {
   const size = fc.integer({ min: 1, max: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(size, size, size, seed, seed, (rackCount, perRack, rounds, factor, start) => {
       const total = rackCount * perRack
       const racks = Array.from({ length: total }, (_, id) => `rack-${Math.floor(id / perRack)}`)
@@ -41,9 +41,9 @@ it('balances leaders and replicas exactly if the racks are equal', () => {
   )
 })
 
-it('balances the replicas as far as the racks allow, if their sizes differ', () => {
+it('balances the replicas as far as the racks allow, if their sizes differ', async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 6 }), { minLength: 2, maxLength: 5 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       sizes,
       fc.integer({ min: 2, max: 3 }),

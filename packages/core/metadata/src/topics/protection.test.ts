@@ -1,5 +1,5 @@
 import { isError, offsetsTopic, parseTopicConfig, resourceTypes } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Command } from '../commands/commands.ts'
 import { configKey } from '../image.ts'
@@ -103,7 +103,7 @@ describe('a protected topic', () => {
     expect(cluster.errorOf(alter({ 'retention.ms': null }))).toBe('POLICY_VIOLATION')
   })
 
-  it('keeps at least as much on every broker after any accepted changes', () => {
+  it('keeps at least as much on every broker after any accepted changes', async () => {
     const limits = ['0', '1000', '900000000', null]
     const values: Record<string, (string | null)[]> = {
       'cleanup.policy': ['', 'delete', 'compact', 'compact,delete', null],
@@ -137,7 +137,7 @@ describe('a protected topic', () => {
         return kept.map((limit) => (limit < 0 ? Infinity : limit))
       })
     const commands = fc.array(command, { maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(commands, commands, (setUp, attempts) => {
         const cluster = clusterWith(off)
         for (const each of setUp) cluster.run(each)

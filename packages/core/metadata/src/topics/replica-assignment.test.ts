@@ -1,5 +1,5 @@
 import { isError } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { idOf, TestCluster } from '../testing/cluster.ts'
 
@@ -21,12 +21,12 @@ function create(cluster: TestCluster, replicationFactor = -1) {
   return isError(result) ? result.name : result.replicationFactor
 }
 
-it('new partitions get the same factor, racks and min ISR whichever brokers are down', () => {
+it('new partitions get the same factor, racks and min ISR whichever brokers are down', async () => {
   const broker = fc.record({ rack: fc.constantFrom('a', 'b', 'c', null), isDown: fc.boolean() })
   const layout = fc
     .array(broker, { minLength: 1, maxLength: 7 })
     .filter((brokers) => brokers.some(({ isDown }) => !isDown))
-  fc.assert(
+  await fc.assert(
     fc.property(layout, fc.nat({ max: 7 }), (brokers, requested) => {
       const racks = brokers.map(({ rack }) => rack)
       const cluster = clusterOf(racks)

@@ -54,7 +54,7 @@ export class ScriptNode {
   /** Processes `Ready`s until idle and returns the sent messages. */
   run(nowMs: number): Message[] {
     const sent: Message[] = []
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       const ready = this.raft.takeReady()
       for (const event of ready.events) this.#print(formatEvent(event))
       if (ready.persist !== undefined) {

@@ -1,6 +1,6 @@
 import { DecodeError, SharedLimit } from '@naru/base'
 import { isError, kafkaErrors, type Result } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { StoredSnapshot, UnfinishedRange } from '../snapshot.ts'
 import { ShareCoordinator, type StateLoad, type StoredProgress } from './share-coordinator.ts'
@@ -116,7 +116,7 @@ describe('fencing', () => {
     expect(harness.load()).toMatchObject({ snapshot: at(7n), snapshotLeaderEpoch: -1 })
   })
 
-  it('no state epoch recurs after deletions, compaction and failovers', () => {
+  it('no state epoch recurs after deletions, compaction and failovers', async () => {
     const steps = fc.constantFrom('load', 'delete', 'reset', 'failOver')
     const property = fc.property(fc.array(steps, { size: 'medium' }), (sequence) => {
       const harness = new Harness()
@@ -131,10 +131,10 @@ describe('fencing', () => {
         expect(writable).toEqual(current ? [current] : [])
       }
     })
-    fc.assert(property, { numRuns: 50 })
+    await fc.assert(property, { numRuns: 50 })
   })
 
-  it('a delayed reset or deletion is refused once the state has changed', () => {
+  it('a delayed reset or deletion is refused once the state has changed', async () => {
     const steps = fc.constantFrom('load', 'write', 'delete', 'reset', 'failOver')
     const property = fc.property(fc.array(steps, { minLength: 1 }), (sequence) => {
       const harness = new Harness()
@@ -153,7 +153,7 @@ describe('fencing', () => {
       expect(harness.delete(undefined, version)).toMatchObject(fenced)
       if (hasChanged) expect(harness.describe()).toEqual(before)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
   it('the changes of another group do not hold up a reset', () => {
@@ -250,7 +250,7 @@ describe('snapshot encoding', () => {
     return { endOffset: endOffset + 3n, ranges, lineage }
   }
 
-  it('preserves any snapshot', () => {
+  it('preserves any snapshot', async () => {
     const step = fc.record({
       gap: fc.oneof(fc.constant(0n), fc.bigInt(0n, 2n ** 56n)),
       size: fc.bigInt(1n, 60_000n),
@@ -258,7 +258,7 @@ describe('snapshot encoding', () => {
       notBeforeMs: fc.oneof(fc.constant(0), fc.maxSafeNat()),
       deadLetterCause: fc.constantFrom(undefined, 'rejected', 'deliveryCountExceeded'),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), fc.bigInt(0n, 200n), (steps, deletedCount) => {
         const snapshot = { ...snapshotOf(steps), deletedCount: deletedCount || undefined }
         const bytes = encodeSnapshot(snapshot)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { availableRange } from '../range.ts'
 import { encodePage } from './snapshot-codec.ts'
@@ -12,7 +12,7 @@ const step = fc.record({
   budget: fc.nat(3),
 })
 
-it('counts delayed records exactly or not at all, while pages and the clock change', () => {
+it('counts delayed records exactly or not at all, while pages and the clock change', async () => {
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
     const pages = new StoredPages()
     const model: number[][] = []
@@ -32,5 +32,5 @@ it('counts delayed records exactly or not at all, while pages and the clock chan
       expect(pages.countDelayed(nowMs, { pages: 0 })).toBe(expected)
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

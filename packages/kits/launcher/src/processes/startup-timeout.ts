@@ -23,7 +23,7 @@ export async function startupTimeout(
   const stepMs = Math.min(sampleIntervalMs, timeoutMs)
   const startMs = clock.monotonic()
   const elapsedMs = () => Math.round(clock.monotonic() - startMs)
-  for (let idleMs = 0; idleMs < timeoutMs && elapsedMs() < timeoutMs * maxTimeouts; ) {
+  for (let idleMs = 0; idleMs < timeoutMs && elapsedMs() < timeoutMs * maxTimeouts;) {
     await sleep(clock, stepMs, signal)
     if (!signal.aborted && !(await isProgressing())) idleMs += stepMs
     if (signal.aborted) return undefined

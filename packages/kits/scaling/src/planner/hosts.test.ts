@@ -1,5 +1,5 @@
 import type { LogDirectoryView } from '@naru/client'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { freeSpace } from '../cluster-load.ts'
 import type { BrokerLoad, ClusterLoad } from './layout.ts'
@@ -36,7 +36,7 @@ const aligned = range(48).map((index) =>
   range(3).map((step) => ((index + step) % 3) * 10 + (index % 4)),
 )
 
-it('no plan puts two replicas on a host, and a rebalance evens out the shards of each', () => {
+it('no plan puts two replicas on a host, and a rebalance evens out the shards of each', async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 4, maxLength: 6 })
   const clusters = fc.tuple(sizes, fc.integer({ min: 1, max: 3 })).chain(([sizes, racks]) => {
     const hosts = fc.shuffledSubarray(range(sizes.length), { minLength: 3, maxLength: 3 })
@@ -47,7 +47,7 @@ it('no plan puts two replicas on a host, and a rebalance evens out the shards of
       .array(replicas, { maxLength: 50, size: 'max' })
       .map((assignment) => ({ sizes, racks, cluster: clusterOf(sizes, assignment, racks) }))
   })
-  fc.assert(
+  await fc.assert(
     fc.property(clusters, ({ sizes, racks, cluster }) => {
       const check = (goal: Goal, factor: number) => {
         const assignment = assignmentAfter(cluster, goal)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { BrokerLoad, ClusterLoad, PartitionLoad } from './layout.ts'
 import { type BrokerTotals, type Plan, planMoves, risksOf } from './plan.ts'
@@ -80,13 +80,16 @@ function clusters({ maxRacks = 1, maxGib = 0 } = {}): fc.Arbitrary<ClusterLoad> 
   })
 }
 
-function forAll(arbitrary: fc.Arbitrary<ClusterLoad>, check: (cluster: ClusterLoad) => void): void {
-  fc.assert(fc.property(arbitrary, check), { seed: 1, numRuns: 200 })
+async function forAll(
+  arbitrary: fc.Arbitrary<ClusterLoad>,
+  check: (cluster: ClusterLoad) => void,
+): Promise<void> {
+  await fc.assert(fc.property(arbitrary, check), { seed: 1, numRuns: 200 })
 }
 
 describe('rebalance', () => {
-  it('keeps the replication factor and spreads each partition over as many racks as possible', () => {
-    forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
+  it('keeps the replication factor and spreads each partition over as many racks as possible', async () => {
+    await forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
       const racks = rackCount(cluster, range(cluster.brokers.length))
       for (const { partition, replicas } of apply(cluster, planMoves(cluster, rebalance))
         .partitions) {
@@ -97,8 +100,8 @@ describe('rebalance', () => {
     })
   })
 
-  it('balances replicas to within one with the fewest possible copies', () => {
-    forAll(clusters(), (cluster) => {
+  it('balances replicas to within one with the fewest possible copies', async () => {
+    await forAll(clusters(), (cluster) => {
       const plan = planMoves(cluster, rebalance)
       expect(spread(totals(plan, 'replicas'))).toBeLessThanOrEqual(1)
       const descending = (counts: number[]) => counts.sort((a, b) => b - a)
@@ -110,14 +113,14 @@ describe('rebalance', () => {
     })
   })
 
-  it('balances leaders to within one', () => {
-    forAll(clusters({ maxGib: 100 }), (cluster) => {
+  it('balances leaders to within one', async () => {
+    await forAll(clusters({ maxGib: 100 }), (cluster) => {
       expect(spread(totals(planMoves(cluster, rebalance), 'leaders'))).toBeLessThanOrEqual(1)
     })
   })
 
-  it('balances replicas to within one inside each rack', () => {
-    forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
+  it('balances replicas to within one inside each rack', async () => {
+    await forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
       for (const rack of Map.groupBy(
         planMoves(cluster, rebalance).brokers,
         ({ rack }) => rack,
@@ -127,8 +130,8 @@ describe('rebalance', () => {
     })
   })
 
-  it('plans nothing after its own plan', () => {
-    forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
+  it('plans nothing after its own plan', async () => {
+    await forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
       expect(planMoves(apply(cluster, planMoves(cluster, rebalance)), rebalance).moves).toEqual([])
     })
   })
@@ -199,8 +202,8 @@ describe('rebalance', () => {
 })
 
 describe('decommission', () => {
-  it('copies exactly the replicas of the broker, and keeps racks and replication factor', () => {
-    forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
+  it('copies exactly the replicas of the broker, and keeps racks and replication factor', async () => {
+    await forAll(clusters({ maxRacks: 4, maxGib: 100 }), (cluster) => {
       const plan = planMoves(cluster, decommission(0))
       expect(copiesOf(plan)).toBe(plan.brokers[0]?.before.replicas)
       expect(plan.brokers[0]?.after).toEqual({ replicas: 0, leaders: 0, bytes: 0 })
@@ -247,8 +250,8 @@ describe('decommission', () => {
 })
 
 describe('a new replication factor', () => {
-  it('only adds or only removes replicas, and keeps the leaders', () => {
-    forAll(clusters({ maxRacks: 3, maxGib: 100 }), (cluster) => {
+  it('only adds or only removes replicas, and keeps the leaders', async () => {
+    await forAll(clusters({ maxRacks: 3, maxGib: 100 }), (cluster) => {
       for (const factor of [1, 2, cluster.brokers.length]) {
         const plan = planMoves(cluster, replicate(factor))
         for (const { replicas } of apply(cluster, plan).partitions)

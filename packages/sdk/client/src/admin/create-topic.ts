@@ -66,7 +66,7 @@ export async function createTopic(
   let replicas = maxReplicas ?? options.replicas ?? -1
   // Only rejections are retried. After a lost response, a retry that finds the topic could not tell
   // whether this call or another had created it.
-  for (let retries = 0; ; ) {
+  for (let retries = 0; ;) {
     let created = await send(cluster, name, { ...options, replicas })
     if (maxReplicas !== undefined && created?.errorCode === INVALID_REPLICATION_FACTOR.code) {
       // The cluster may be small, or its brokers may still be starting. If it cannot even satisfy

@@ -3,11 +3,7 @@ import type { ExplainPartitionResponse, ReplicaState } from '@naru/proto/admin'
 import type { Timestamp } from '@naru/proto/google'
 
 export type ReplicaStateName =
-  | 'leader'
-  | 'in-sync'
-  | 'eligible'
-  | 'last-known-eligible'
-  | 'out-of-sync'
+  'leader' | 'in-sync' | 'eligible' | 'last-known-eligible' | 'out-of-sync'
 
 /** The state of one replica, and the reason for it. */
 export interface ReplicaExplanation {

@@ -1,5 +1,5 @@
 import { type RestorableLog, RestorableLogs } from '@naru/fakes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { batchApi } from '../batch-api-key.ts'
 import { serve } from '../testing/served-logs.ts'
@@ -211,7 +211,7 @@ async function readAndCheck(scenario: Scenario, context: ReturnType<typeof setUp
 
 it('a range yields every visible record of one log, or the true reason for its absence', async () => {
   const endings = new Set<string>()
-  const property = fc.asyncProperty(scenarios, async (scenario) => {
+  const property = fc.property(scenarios, async (scenario) => {
     const context = setUpScenario(scenario)
     endings.add(await context.clock.drive(readAndCheck(scenario, context)))
   })

@@ -161,7 +161,7 @@ function fetchedPart(
         .filter(({ header }) => header.recordCount > 0 && header.baseOffset < fetched.nextOffset),
     async *pages() {
       const nextPage = pageDecoder(from, fetched, { maxBytes, budget })
-      for (let { offset } = from; offset < fetched.nextOffset; ) {
+      for (let { offset } = from; offset < fetched.nextOffset;) {
         const page = await nextPage()
         // A page is charged for the batches too. A caller that starts another read on the same
         // budget must not wait for memory that it holds itself.

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type Assignments, type AssignorName, assignors, type Subscriber } from './assignors.ts'
@@ -111,8 +111,8 @@ const sizes = fc.record({ a: fc.nat(9), b: fc.nat(9), c: fc.nat(9) })
 const runOptions = { numRuns: 50 }
 
 describe.each(names)('%s', (name) => {
-  it('assigns each partition at most once, and only to a subscriber', () => {
-    fc.assert(
+  it('assigns each partition at most once, and only to a subscriber', async () => {
+    await fc.assert(
       fc.property(group, sizes, (members, counts) => {
         const assignments = assignors[name](members, new Map(Object.entries(counts)))
         const assigned = [...assignments.values()].flat().map(formatPartition)
@@ -126,8 +126,8 @@ describe.each(names)('%s', (name) => {
     )
   })
 
-  it('assigns every subscribed partition once no revocation is pending', () => {
-    fc.assert(
+  it('assigns every subscribed partition once no revocation is pending', async () => {
+    await fc.assert(
       fc.property(group, sizes, (members, counts) => {
         const all = new Map(Object.entries(counts))
         let current: Subscriber[] = members
@@ -152,9 +152,9 @@ describe.each(names)('%s', (name) => {
     )
   })
 
-  it('balances partitions across members with the same subscription', () => {
+  it('balances partitions across members with the same subscription', async () => {
     const count = fc.integer({ min: 1, max: 8 })
-    fc.assert(
+    await fc.assert(
       fc.property(count, fc.nat(30), (size, partitions) => {
         const members = Array.from({ length: size }, (_, id) => member(`${id}`, ['a']))
         const assignments = assignors[name](members, new Map([['a', partitions]]))

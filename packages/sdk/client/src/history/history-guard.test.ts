@@ -1,6 +1,6 @@
 import { type RestorableLog, RestorableLogs } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { batchApi } from '../batch-api-key.ts'
 import { brokerError } from '../errors.ts'
@@ -248,33 +248,29 @@ it('reports a mismatch exactly if the output has more or less than the positions
   const step = fc.tuple(fc.nat(2), fc.constantFrom(...actions))
   const loss = fc.oneof(fc.constant(0), fc.nat(4))
   const losses = fc.tuple(loss, loss, loss)
-  const property = fc.asyncProperty(
-    fc.array(step, { size: 'medium' }),
-    losses,
-    async (steps, lost) => {
-      const service = new Service()
-      const { logs, commits } = service
-      const guard = new HistoryGuard(logs)
-      const baselines = await guard.renew([], await guard.partitionsOf('out'), 'read_committed')
-      for (const [writer, action] of steps) {
-        if (typeof action === 'number') service.write(writer, action)
-        else await service.end(writer, action)
-      }
-      const endOf = (at: 0 | 1) => Math.max(0, logs.log('out', at).entries.length - lost[at])
-      logs.restore({ 'out:0': endOf(0), 'out:1': endOf(1) })
-      commits.length = Math.max(0, commits.length - lost[2])
-      for (const partition of [0, 1])
-        for (const producerId of [0n, 1n, 2n])
-          logs.log('out', partition).append({ type: 'abort', producerId })
+  const property = fc.property(fc.array(step, { size: 'medium' }), losses, async (steps, lost) => {
+    const service = new Service()
+    const { logs, commits } = service
+    const guard = new HistoryGuard(logs)
+    const baselines = await guard.renew([], await guard.partitionsOf('out'), 'read_committed')
+    for (const [writer, action] of steps) {
+      if (typeof action === 'number') service.write(writer, action)
+      else await service.end(writer, action)
+    }
+    const endOf = (at: 0 | 1) => Math.max(0, logs.log('out', at).entries.length - lost[at])
+    logs.restore({ 'out:0': endOf(0), 'out:1': endOf(1) })
+    commits.length = Math.max(0, commits.length - lost[2])
+    for (const partition of [0, 1])
+      for (const producerId of [0n, 1n, 2n])
+        logs.log('out', partition).append({ type: 'abort', producerId })
 
-      const stored = commits.flatMap(({ writer, marks }) =>
-        marks.map((mark) => [`${writer} ${formatPartition(mark)}`, mark] as const),
-      )
-      const mismatch = await check(logs, [...baselines, ...new Map(stored).values()])
-      const covered = commits.flatMap(({ records }) => records)
-      const isConsistent = covered.sort().join() === service.visible.sort().join()
-      expect(mismatch === undefined, mismatch).toBe(isConsistent)
-    },
-  )
+    const stored = commits.flatMap(({ writer, marks }) =>
+      marks.map((mark) => [`${writer} ${formatPartition(mark)}`, mark] as const),
+    )
+    const mismatch = await check(logs, [...baselines, ...new Map(stored).values()])
+    const covered = commits.flatMap(({ records }) => records)
+    const isConsistent = covered.sort().join() === service.visible.sort().join()
+    expect(mismatch === undefined, mismatch).toBe(isConsistent)
+  })
   await fc.assert(property, { numRuns: 500 })
 })

@@ -206,7 +206,7 @@ export class Sender {
     { isPart, kept }: { isPart: boolean; kept?: KeptAttempt | undefined },
   ): Promise<void> {
     const progress = this.#progressOf(target)
-    for (let rest = batch; rest.length > 0; ) {
+    for (let rest = batch; rest.length > 0;) {
       const calledMs = (rest[0] as PendingSend).delivery.startMs
       const isLater = ({ delivery }: PendingSend) =>
         delivery.startMs > calledMs + deadlineToleranceMs

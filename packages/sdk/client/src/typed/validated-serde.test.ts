@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
@@ -29,7 +29,7 @@ describe('validatedJson', () => {
       return Object.fromEntries(entries.map(([name, item]) => [name, plain(item)]))
     }
     await fc.assert(
-      fc.asyncProperty(fc.anything(options), fc.boolean(), async (value, isKey) => {
+      fc.property(fc.anything(options), fc.boolean(), async (value, isKey) => {
         const text = await write(z.unknown(), value, isKey).catch((error) => error)
         if (typeof text !== 'string') expect(text).toBeInstanceOf(ValidationError)
         else expect(await read(z.unknown(), text)).toEqual(plain(value))

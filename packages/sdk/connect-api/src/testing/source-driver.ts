@@ -71,7 +71,7 @@ export class SourceDriver<Keys extends ConfigKeys = ConfigKeys> implements Async
    */
   async read(count = Infinity): Promise<ConnectRecord[]> {
     const batches: (readonly ConnectRecord[])[] = []
-    for (let total = 0; total < count; ) {
+    for (let total = 0; total < count;) {
       const batch = await this.next()
       if (batch === undefined) break
       batches.push(batch.records)

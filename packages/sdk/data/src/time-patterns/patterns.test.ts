@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compileTimePattern } from './patterns.ts'
 import { timeZoneOf } from './zones.ts'
@@ -43,10 +43,10 @@ describe('time patterns', () => {
     },
   )
 
-  it('parses what it formats', () => {
+  it('parses what it formats', async () => {
     const { format, parse } = compileTimePattern('EEE dd MMMM yyyy hh:mm:ss.SSS a xxx')
     const zones = fc.constantFrom('UTC', 'America/St_Johns', 'Australia/Lord_Howe').map(timeZoneOf)
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 4e12 }),
         zones,

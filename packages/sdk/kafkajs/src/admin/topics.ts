@@ -11,11 +11,7 @@ import { configsOf } from './configs.ts'
 import { check, errorOf, send, timeoutOf } from './requests.ts'
 
 type Methods =
-  | 'listTopics'
-  | 'fetchTopicMetadata'
-  | 'createTopics'
-  | 'deleteTopics'
-  | 'createPartitions'
+  'listTopics' | 'fetchTopicMetadata' | 'createTopics' | 'deleteTopics' | 'createPartitions'
 
 export function topicMethods(session: Session): Pick<Admin, Methods> {
   const allTopics = () => session.use(({ cluster }) => cluster.retry(() => cluster.topics()))

@@ -164,12 +164,7 @@ export interface GroupOverview {
 
 /** The state of a classic group. */
 export type ConsumerGroupState =
-  | 'Unknown'
-  | 'PreparingRebalance'
-  | 'CompletingRebalance'
-  | 'Stable'
-  | 'Dead'
-  | 'Empty'
+  'Unknown' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead' | 'Empty'
 
 /** A member of a group. `AssignerProtocol` decodes its buffers. */
 export interface MemberDescription {

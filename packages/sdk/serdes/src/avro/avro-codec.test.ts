@@ -1,5 +1,5 @@
 import avsc from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compileSchema } from '../compile.ts'
 import { Decimal, SerializationError, Temporal } from '../index.ts'
@@ -76,7 +76,7 @@ describe('Avro values', () => {
 
   it('preserves every digit of a decimal', async () => {
     const codec = await avro(money)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(1n - 10n ** 38n, 10n ** 38n - 1n), (unscaled) => {
         const value = new Decimal(`${unscaled}e-2`)
         expect(codec.decode(codec.fromJson(value.toString()))).toEqual(value)
@@ -210,7 +210,7 @@ describe('hostile Avro', () => {
 
   it('fails only with SerializationError on random bytes', async () => {
     const codec = await avro(mixed)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ size: 'medium' }), (bytes) => {
         try {
           codec.decode(Buffer.concat([framed(''), bytes]))

@@ -123,7 +123,7 @@ class MessageReader {
 
   #packed(field: MessageField, reader: Reader, message: Message): void {
     const items = itemsOf(message, field)
-    for (const packed = protobuf.Reader.create(reader.bytes()); packed.pos < packed.len; ) {
+    for (const packed = protobuf.Reader.create(reader.bytes()); packed.pos < packed.len;) {
       this.#traversal.count(1)
       const value = this.#value(field, packed)
       if (!isUnknownValue(field, value)) items.push(value)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Consumed, StreamsBuilder, TopologyTestDriver } from '../index.ts'
 import { SingleTaskBuilder, TaskHarness } from '../testing/task-harness.ts'
@@ -38,7 +38,7 @@ describe('a skipped update of a table', () => {
   })
 
   it('is never retracted from an aggregate', async () => {
-    const property = fc.asyncProperty(fc.array(update), async (updates) => {
+    const property = fc.property(fc.array(update), async (updates) => {
       const builder = new SingleTaskBuilder()
       builder
         .table<string, number>('in')

@@ -248,7 +248,7 @@ export class StepRunner implements Journal {
 
   #reset(): void {
     // Unlike `length = 0`, popping keeps the capacity for the next step.
-    while (this.#output.length > 0) this.#output.pop()
+    while (this.#output.length > 0) void this.#output.pop()
     while (this.#undo.length > 0) this.#undo.pop()
     this.#hasAsyncOutput = false
   }
@@ -297,7 +297,7 @@ export function continuationOf(step: Step, run: () => void): Step {
  * step, where the error policy applies.
  */
 function* continuations<T>(step: Step, iterator: Iterator<T>, run: (item: T) => void) {
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     let next: IteratorResult<T> | undefined
     hasMore = false
     yield continuationOf(step, () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type AssignableTask, assignTasks, type Candidate } from './assignor.ts'
 
@@ -71,7 +71,7 @@ const shapes = fc.array(fc.tuple(fc.integer({ min: 1, max: 8 }), fc.boolean()), 
 })
 
 describe('assignTasks', () => {
-  it('converges to a complete, balanced and stable assignment under churn', () => {
+  it('converges to a complete, balanced and stable assignment under churn', async () => {
     const events = fc.array(
       fc.tuple(fc.constantFrom('join', 'join', 'leave', 'rebalance'), fc.nat()),
       { size: 'medium', maxLength: 20 },
@@ -97,10 +97,10 @@ describe('assignTasks', () => {
       group.rebalance()
       expect(group.owners()).toEqual(owners)
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
-  it('moves only the share of a new member', () => {
+  it('moves only the share of a new member', async () => {
     const property = fc.property(
       shapes,
       fc.nat(2),
@@ -116,7 +116,7 @@ describe('assignTasks', () => {
         expect(destinations).toEqual(Array(Math.floor(before.length / (size + 1))).fill(size))
       },
     )
-    fc.assert(property)
+    await fc.assert(property)
   })
 
   it('spreads each sub-topology', () => {

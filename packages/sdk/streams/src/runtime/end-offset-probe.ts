@@ -74,7 +74,7 @@ export class EndOffsetProbe {
   async followUpstream(): Promise<void> {
     const { signal, wake } = this.#options
     if (this.#config.upstream === undefined || this.#inputTopics.length === 0) return
-    for (let intervalMs = minPollIntervalMs; !signal.aborted; ) {
+    for (let intervalMs = minPollIntervalMs; !signal.aborted;) {
       if (this.#pollNow.signal.aborted) {
         this.#pollNow = new AbortController()
         intervalMs = minPollIntervalMs

@@ -36,7 +36,7 @@ export function pack(fields: readonly (Binary | null)[]): Binary {
 
 export function unpack<Fields extends (Binary | null)[]>(data: Binary): Fields {
   const fields: (Binary | null)[] = []
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     const length = readInt32(data, at)
     const start = at + 4
     at = start + Math.max(0, length)

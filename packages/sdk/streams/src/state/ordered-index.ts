@@ -99,7 +99,7 @@ export class OrderedIndex {
 
   /** The keys in `[from, to)`. Seeks once per leaf, so the tree may change during the scan. */
   *range(from: Binary, to: string): Generator<Binary> {
-    for (let start: Binary | undefined = from; start !== undefined && start < to; ) {
+    for (let start: Binary | undefined = from; start !== undefined && start < to;) {
       let page = this.#cache.load(this.#rootId, Page)
       let nextLeaf: Binary | undefined
       while (!page.isLeaf) {

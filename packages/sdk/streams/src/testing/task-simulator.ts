@@ -204,7 +204,7 @@ export class TaskSimulator implements Disposable {
     // A partition that a silent stream holds back never stops trying to catch up.
     const settleMs = (roundsToSettle + this.#plans.length) * Math.max(idleTimeoutMs, 100)
     let last = { work: -1, kills: 0, at: this.#now }
-    for (let stalls = 0; ; ) {
+    for (let stalls = 0; ;) {
       if ((await this.#runRandomly()) || (await this.#runFairly())) continue
       const tasks = this.#tasks.map(({ task }) => task)
       // A kill counts as activity, because the restarted task begins its idle timeouts again. It is

@@ -1,5 +1,5 @@
 import { ConfigError } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type BrokerConfig, resolveConfig } from '../config/config.ts'
 import { planShards } from './shard-layout.ts'
@@ -99,7 +99,7 @@ it('divides the budgets of the host, but not the reserve of its disks', () => {
   }
 })
 
-it('never gives two shards an id, a port or a directory, and keeps them when the count changes', () => {
+it('never gives two shards an id, a port or a directory, and keeps them when the count changes', async () => {
   const port = fc.integer({ min: 65_400, max: 65_535 })
   const layouts = fc.record({
     ports: fc.uniqueArray(port, { minLength: 4, maxLength: 4 }),
@@ -132,7 +132,7 @@ it('never gives two shards an id, a port or a directory, and keeps them when the
     expect(new Set(a.map(({ metadataDir }) => metadataDir)).size).toBe(count)
     expect(host(nodeIds[0] as number, 2).map(layoutOf)).toEqual(a.slice(0, 2).map(layoutOf))
   })
-  fc.assert(property, { numRuns: 40 })
+  await fc.assert(property, { numRuns: 40 })
 })
 
 it.for<[string, number, Values]>([

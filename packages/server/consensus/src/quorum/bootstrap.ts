@@ -76,7 +76,7 @@ async function initialVoters(
   // is among them needs none, because every voter must report an empty log.
   const delayMs = awaitsSurvivors && others.length > 0 ? 3 * contactIntervalMs : 0
   const earliestMs = clock.monotonic() + delayMs
-  for (let lastLoggedMs = Number.NEGATIVE_INFINITY; ; ) {
+  for (let lastLoggedMs = Number.NEGATIVE_INFINITY; ;) {
     const responses = await Promise.all(others.map((id) => probeVoter(options, id)))
     const reachable = responses.filter((handshake) => handshake !== undefined)
     if (await findCluster()) {

@@ -85,7 +85,7 @@ export function raftStorageContract(
     await source.storage.saveSnapshot(snapshot, state)
     const { storage, reopen } = await open()
     await storage.persist(write({ entries: entries(1, 30, 2) }))
-    for (let offset = 0, isLast = false; !isLast; ) {
+    for (let offset = 0, isLast = false; !isLast;) {
       const chunk = await source.storage.readSnapshot(20n, offset, 300)
       await storage.receive(snapshot, offset, chunk?.data as Buffer)
       offset += chunk?.data.length as number

@@ -199,7 +199,7 @@ export class EventSegments {
   async #scan(file: File, endBytes: number, segment: Mutable<EventSegment>): Promise<number> {
     this.#lastIndex = segment.firstIndex - 1n
     let validBytes = 0
-    for (let position = 0; position < endBytes; ) {
+    for (let position = 0; position < endBytes;) {
       const frames = await framesAt(file, position, endBytes)
       if (frames.length === 0) break
       for (const { sizeBytes, isLast, index, timeMs } of frames) {
@@ -216,11 +216,11 @@ export class EventSegments {
 
 /** Reads the complete frames in the chunk at `position`. */
 export async function framesAt(file: File, position: number, endBytes: number): Promise<Frame[]> {
-  for (let readBytes = chunkBytes; ; ) {
+  for (let readBytes = chunkBytes; ;) {
     const bytes = Buffer.allocUnsafe(Math.min(readBytes, endBytes - position))
     const read = bytes.subarray(0, await file.read(bytes, position))
     const frames: Frame[] = []
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const result = frameAt(read, offset)
       if (typeof result !== 'object') {
         const needsLargerRead =

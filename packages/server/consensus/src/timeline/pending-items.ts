@@ -133,7 +133,7 @@ export class PendingItems {
 
   /** Skips items that the file already contains. */
   #skip(lastIndex: bigint): void {
-    for (let [first] = this.#items; first !== undefined && first.index <= lastIndex; ) {
+    for (let [first] = this.#items; first !== undefined && first.index <= lastIndex;) {
       this.#items.shift()
       if (first.kind === 'events') this.#events -= first.events.length - this.#offset
       this.#offset = 0

@@ -69,7 +69,7 @@ export class TimelineHarness {
    */
   async read(index = 1, { limit = 7, sinceMs = 0, isIndexOnly = false } = {}) {
     const items: TimelineItem[] = []
-    for (let from = { index: BigInt(index) }; ; ) {
+    for (let from = { index: BigInt(index) }; ;) {
       const page = await this.env.drive(this.timeline.events({ from, limit, sinceMs }))
       items.push(...page.items)
       from = isIndexOnly ? { index: page.next.index } : page.next

@@ -109,7 +109,7 @@ export class Timeline {
     const { limit } = request
     const items: TimelineItem[] = []
     let { from } = request
-    for (let count = 0; count < limit; ) {
+    for (let count = 0; count < limit;) {
       const part =
         this.#segments === undefined
           ? undefined

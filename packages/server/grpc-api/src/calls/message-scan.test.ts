@@ -2,7 +2,7 @@ import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/p
 import { isError } from '@naru/model'
 import { protoDirectory } from '@naru/proto'
 import { countElements, shapeOf } from '@naru/rpc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { consumerCodecs, producerCodecs } from '../data/record-codecs.ts'
 import { withValidatingDecoder } from './request-decoder.ts'
@@ -34,9 +34,9 @@ it('rejects elements that a wrong wire type would hide from the count', () => {
   })
 })
 
-it('decodes or rejects arbitrary bytes', () => {
+it('decodes or rejects arbitrary bytes', async () => {
   const { requestDeserialize } = withValidatingDecoder(Consume!, definitions)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       expect(requestDeserialize(Buffer.from(bytes))).toBeTypeOf('object')
     }),

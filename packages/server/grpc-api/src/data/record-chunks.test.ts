@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { chunkRecords } from './record-chunks.ts'
 
 const limit = 128 << 10
 
-it('splits records in order into chunks that fit the limit or hold a single record', () => {
+it('splits records in order into chunks that fit the limit or hold a single record', async () => {
   const sizes = fc.array(fc.oneof(fc.nat(100), fc.nat(2 * limit)), { minLength: 1, maxLength: 30 })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (lengths) => {
       const records = lengths.map((length, offset) => {
         const value = { length } as Buffer

@@ -76,7 +76,7 @@ it.each([1, 2, 3, 4, 5])(
     const credit = upTo(200)
     const partition = partitionOf(1, credit)
     const received: bigint[] = []
-    for (let processed = 0; processed < 2_000; ) {
+    for (let processed = 0; processed < 2_000;) {
       received.push(...partition.send(processed))
       expect(received.length - processed).toBe(credit)
       processed += upTo(credit)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { DedupeMap } from './dedupe-map.ts'
 
@@ -15,11 +15,11 @@ function has(map: DedupeMap, key: Buffer): boolean {
   return map.has(key, { from: 0, to: key.length })
 }
 
-it('tracks the latest record of each key, short or long', () => {
+it('tracks the latest record of each key, short or long', async () => {
   const key = fc
     .tuple(fc.uint8Array({ maxLength: 4 }), fc.constantFrom(0, 60, 64, 65, 300))
     .map(([bytes, padding]) => Buffer.concat([Buffer.alloc(padding), bytes]))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { maxLength: 300 }), key, (keys, other) => {
       const map = new DedupeMap({ maxBytes: 1 << 20, loadFactor: 0.9, seed })
       expect(addAll(map, keys)).toBe(keys.length)

@@ -62,7 +62,7 @@ function compact(
 async function batchesIn(env: LogEnvironment): Promise<Buffer[]> {
   const log = env.log(name)
   const batches: Buffer[] = []
-  for (let offset = log.logStartOffset; offset < log.confirmedOffset; ) {
+  for (let offset = log.logStartOffset; offset < log.confirmedOffset;) {
     const limits = { maxBytes: 1 << 20, upTo: log.confirmedOffset, minOneBatch: true }
     const read = [...batchesOf(await env.clock.drive(log.read({ offset, ...limits })))]
     batches.push(...read)

@@ -1,5 +1,5 @@
 import { hashedFileName } from '@naru/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { basename } from '../paths.ts'
 import { config, LogEnvironment, topicId } from '../testing/log-environment.ts'
@@ -53,7 +53,7 @@ const steps = fc.array(
 it.each([true, false])(
   'keeps logs that differ in case apart through deletions and crashes (foldsCase: %s)',
   async (foldsCase) => {
-    const property = fc.asyncProperty(fc.nat(), steps, async (seed, script) => {
+    const property = fc.property(fc.nat(), steps, async (seed, script) => {
       const env = await start([], { seed, foldsCase })
       for (const { name, action, diskSteps, fault } of script) {
         if (!env.models.has(name)) env.create(name, 'ack')

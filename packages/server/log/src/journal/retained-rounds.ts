@@ -90,7 +90,7 @@ export class RetainedRounds {
    * Updates the counts once per file, because a release may cover hundreds of thousands of rounds.
    */
   #decrementCounts(count: number): void {
-    for (let index = 0; index < count; ) {
+    for (let index = 0; index < count;) {
       const fileNumber = this.#fileNumbers[index] as number
       const from = index
       while (index < count && this.#fileNumbers[index] === fileNumber) index++

@@ -146,7 +146,7 @@ export class LogRecovery {
   async #writePendingAppends(): Promise<void> {
     const entries = this.#pendingAppends
     this.#pendingAppends = []
-    for (let from = 0; from < entries.length; ) {
+    for (let from = 0; from < entries.length;) {
       const first = entries[from] as RecoveredEntry
       let to = from + 1
       while (to < entries.length && isAdjacent(entries[to - 1], entries[to])) to++

@@ -72,7 +72,7 @@ export async function scanPastDamage(
   request: ScanRequest,
 ): Promise<ScanResult> {
   const kept = new Map<bigint, number>()
-  for (let { from } = request; ; ) {
+  for (let { from } = request; ;) {
     const { end, scanned } = await scanTail(fileSystem, directory, { ...request, from })
     const next = await skipDamage(fileSystem, directory, { ...request, from: end })
     for (const entry of [...scanned, ...(next?.scanned ?? [])]) kept.set(...entry)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type EvictableLog, planEviction } from './eviction-plan.ts'
 
@@ -17,7 +17,7 @@ it('evicts the oldest segments of all logs first, and none before an earlier one
   expect(logs.map((log) => startOffsets.get(log))).toEqual([20n, 20n, undefined])
 })
 
-it('frees what is needed or all that is uploaded, including an active segment', () => {
+it('frees what is needed or all that is uploaded, including an active segment', async () => {
   const logs = fc.array(fc.tuple(fc.array(fc.nat(20), { maxLength: 6 }), fc.nat(70)))
   const property = fc.property(logs, fc.nat(2_000), (inputs, neededBytes) => {
     const evictable = inputs.map(([timestamps, uploaded]) => logOf(timestamps, uploaded))
@@ -30,5 +30,5 @@ it('frees what is needed or all that is uploaded, including an active segment', 
     for (const [log, offset] of startOffsets)
       expect(offset).toBeLessThanOrEqual(log.uploadedEndOffset)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

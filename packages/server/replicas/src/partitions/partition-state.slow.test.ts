@@ -82,7 +82,7 @@ async function awaitConfirmed(log: Log): Promise<void> {
 /** Rebuilds the state by replaying every batch. */
 async function rebuild(log: Log): Promise<PartitionState> {
   const state = new PartitionState()
-  for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {
+  for (let offset = log.logStartOffset; offset < log.logEndOffset;) {
     const bytes = await log.read({ offset, maxBytes: 1, upTo: log.logEndOffset, minOneBatch: true })
     const header = readBatchHeader(bytes)
     state.replay(header)

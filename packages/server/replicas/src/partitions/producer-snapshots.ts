@@ -66,7 +66,7 @@ export async function fetchProducerSnapshot(
   const first = await fetchPart(0)
   if (!first?.snapshot.length) return undefined
   const producers = Buffer.allocUnsafe(first.totalBytes)
-  for (let position = first.snapshot.copy(producers); position < producers.length; ) {
+  for (let position = first.snapshot.copy(producers); position < producers.length;) {
     const part = await fetchPart(position)
     if (!part?.snapshot.length || part.version !== first.version) return undefined
     position += part.snapshot.copy(producers, position)
@@ -163,7 +163,7 @@ export async function restoreProducers(
 }
 
 async function replay(log: Log, { producers, slicer }: Target, from: bigint, upTo: bigint) {
-  for (let offset = from; offset < upTo; ) {
+  for (let offset = from; offset < upTo;) {
     if (slicer.shouldYield()) await slicer.yield()
     const request = { offset, upTo, maxBytes: readBytes, minOneBatch: true }
     const batches = await log.read({ ...request, ignoreStartOffset: true })

@@ -95,7 +95,7 @@ export function hasRecords(bytes: Buffer): boolean {
 /** Works in place, and keeps the last batch even if it is empty. */
 export function dropEmptyBatches(bytes: Buffer): Buffer {
   let retainedBytes = 0
-  for (let position = 0; position < bytes.length; ) {
+  for (let position = 0; position < bytes.length;) {
     const end = position + batchSizeAt(bytes, position)
     if (recordCountAt(bytes, position) > 0 || end === bytes.length) {
       if (retainedBytes < position) bytes.copyWithin(retainedBytes, position, end)

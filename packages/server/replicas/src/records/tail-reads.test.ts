@@ -5,7 +5,7 @@ import { isError, kafkaErrors } from '@naru/model'
 import type { FollowerProgress } from '@naru/partition'
 import { type BatchOptions, encodeBatch, endOffsetOf } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { appendFromCoordinator, appendMarker } from '../partitions/leader-append.ts'
 import { assignment, type SingleReplica, startReplica } from '../testing/single-replica.ts'
@@ -265,7 +265,7 @@ it('a fetch from memory returns the same bytes as the file, whatever happened to
     isReadCommitted: fc.boolean(),
   })
   let cacheHits = 0
-  const property = fc.asyncProperty(steps, options, async (generated, fetchOptions) => {
+  const property = fc.property(steps, options, async (generated, fetchOptions) => {
     const leader = await TestLeader.start()
     for (const run of generated) {
       // A consumer that never returns keeps every batch in memory.

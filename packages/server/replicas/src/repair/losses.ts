@@ -117,7 +117,7 @@ async function findLosses(
   const losses: OffsetRange[] = []
   for (const { baseOffset, endOffset } of log.damage.ranges) {
     if (endOffset <= minOffset) continue
-    for (let offset = baseOffset; offset < endOffset; ) {
+    for (let offset = baseOffset; offset < endOffset;) {
       const copy = await findCopy(log, { baseOffset: offset, endOffset }, sources)
       if (isError(copy)) return copy
       const lostFrom = [offset, minOffset, log.logStartOffset].reduce(max)
@@ -289,7 +289,7 @@ async function* contentOf(
   { baseOffset, endOffset: upTo }: OffsetRange,
   replacements: Replacements,
 ): AsyncGenerator<Buffer> {
-  for (let offset = baseOffset; offset < upTo; ) {
+  for (let offset = baseOffset; offset < upTo;) {
     const damage = log.damage.at(offset) ?? replacements.damaged.find(containing(offset))
     const read = { offset, upTo, maxBytes: maxPieceBytes, minOneBatch: true }
     const batches = await (damage === undefined

@@ -113,7 +113,7 @@ async function collect(range: OffsetRange, sources: readonly RepairSource[]): Pr
   const pieces: Buffer[] = []
   let { baseOffset } = range
   let sizeBytes = 0
-  for (let index = 0; baseOffset < range.endOffset && sizeBytes < maxPatchBytes; ) {
+  for (let index = 0; baseOffset < range.endOffset && sizeBytes < maxPatchBytes;) {
     const piece = await sources[index]?.fetch({ baseOffset, endOffset: range.endOffset })
     if (piece === undefined) break
     pieces.push(piece)
@@ -192,7 +192,7 @@ async function* contentOf(
   { baseOffset, endOffset }: OffsetRange,
   adopted: { source: RepairSource; endOffset: bigint },
 ): AsyncGenerator<Buffer> {
-  for (let offset = baseOffset; offset < endOffset; ) {
+  for (let offset = baseOffset; offset < endOffset;) {
     let batches = await (offset < adopted.endOffset
       ? adopted.source.fetch({ baseOffset: offset, endOffset: min(endOffset, adopted.endOffset) })
       : log.read({ offset, upTo: endOffset, maxBytes: maxPieceBytes, minOneBatch: true }))

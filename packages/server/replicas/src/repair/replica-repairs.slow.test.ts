@@ -17,7 +17,7 @@ import {
   readBatchHeader,
 } from '@naru/records'
 import { BrokerOperations } from '@naru/rpc/operations'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { LocalReplica } from '../partitions/local-replica.ts'
 import { readStableRecords } from '../records/readable-records.ts'
@@ -309,7 +309,7 @@ describe('giving up a loss', () => {
   it('removes exactly the batches that are damaged on every replica', async () => {
     const offsets = [0, 1, 2, 3, 4, 5]
     const damage = fc.subarray(offsets, { minLength: 2 })
-    const property = fc.asyncProperty(fc.tuple(damage, damage, damage), async (damaged) => {
+    const property = fc.property(fc.tuple(damage, damage, damage), async (damaged) => {
       const { logs, planLosses, giveUp } = await setup(async (test) => {
         for (const offset of offsets) await test.append('k', 1n, { leaderEpoch: offset >> 1 })
         await test.append('k', 1n, { leaderEpoch: 2 })
@@ -460,7 +460,7 @@ describe('giving up a loss', () => {
       // The last replica may miss the plan, or be a new one that has copied up to the first loss.
       last: fc.constantFrom('ordinary', 'interrupted', 'behind'),
     })
-    const property = fc.asyncProperty(scenario, async ({ random, replayed, last }) => {
+    const property = fc.property(scenario, async ({ random, replayed, last }) => {
       const ends = [1n, 2n].map((producerId, n) => {
         return { producerId, kind: 'commit', isLost: random[n]!.isLost, rolls: false }
       })

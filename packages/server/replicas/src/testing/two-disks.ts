@@ -121,7 +121,7 @@ export class TwoDisks {
     const { log } = this.replica
     await this.replica.open()
     const values: string[] = []
-    for (let offset = log.logStartOffset; offset < log.confirmedOffset; ) {
+    for (let offset = log.logStartOffset; offset < log.confirmedOffset;) {
       const request = { offset, upTo: log.confirmedOffset, maxBytes: 1 << 20, minOneBatch: true }
       for (const batch of batchesOf(await log.read(request))) {
         values.push(/<\d+>(?= {9})/.exec(batch.toString('latin1'))?.[0] ?? '')

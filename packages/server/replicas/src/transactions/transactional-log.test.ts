@@ -22,7 +22,7 @@ async function read(test: TestLog) {
   const offsets = { records: [] as number[], markers: [] as number[] }
   const aborted = new Set<number>()
   const upTo = test.lastStableOffset()
-  for (let offset = test.log.logStartOffset; offset < upTo; ) {
+  for (let offset = test.log.logStartOffset; offset < upTo;) {
     const request = { offset, upTo, maxBytes: 1_000, minOneBatch: true }
     const result = await test.clock.drive(readStableRecords(test.log, test.state.aborted, request))
     for (const { firstOffset } of result.abortedTransactions) aborted.add(Number(firstOffset))

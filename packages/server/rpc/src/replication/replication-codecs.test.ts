@@ -1,7 +1,7 @@
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { DecodeError } from '@naru/base'
 import { protoDirectory } from '@naru/proto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { streamCodecs } from '../stream-codecs.ts'
 import type { OutgoingFollowerFrame, OutgoingLeaderFrame } from './frames.ts'
@@ -134,8 +134,8 @@ const received = (frame: object | undefined) => {
 }
 
 describe('follower frames', () => {
-  it('encode to bytes that protobufjs decodes', () => {
-    fc.assert(
+  it('encode to bytes that protobufjs decodes', async () => {
+    await fc.assert(
       fc.property(followerFrames, (frame) => {
         const { frame: loaded } = replicate.requestDeserialize(request.encode(frame)) as {
           frame: object
@@ -145,8 +145,8 @@ describe('follower frames', () => {
     )
   })
 
-  it('decode from bytes that protobufjs encodes', () => {
-    fc.assert(
+  it('decode from bytes that protobufjs encodes', async () => {
+    await fc.assert(
       fc.property(followerFrames, (frame) => {
         const written = replicate.requestSerialize({ frame: toProtobufjs(frame) as object })
         expect(received(request.decode(written))).toEqual(complete(frame, emptyFollower))
@@ -156,8 +156,8 @@ describe('follower frames', () => {
 })
 
 describe('leader frames', () => {
-  it('encode to bytes that protobufjs decodes', () => {
-    fc.assert(
+  it('encode to bytes that protobufjs decodes', async () => {
+    await fc.assert(
       fc.property(leaderFrames, (frame) => {
         const { frame: loaded } = replicate.responseDeserialize(response.encode(frame)) as {
           frame: object
@@ -167,8 +167,8 @@ describe('leader frames', () => {
     )
   })
 
-  it('decode from bytes that protobufjs encodes', () => {
-    fc.assert(
+  it('decode from bytes that protobufjs encodes', async () => {
+    await fc.assert(
       fc.property(leaderFrames, (frame) => {
         const written = replicate.responseSerialize({ frame: toProtobufjs(frame) as object })
         expect(received(response.decode(written))).toEqual(complete(frame, emptyLeader))
@@ -242,8 +242,8 @@ describe('decoder', () => {
     expect(() => request.decode(bytes)).toThrow(DecodeError)
   })
 
-  it('rejects truncated input, and throws only DecodeError on corrupt input', () => {
-    fc.assert(
+  it('rejects truncated input, and throws only DecodeError on corrupt input', async () => {
+    await fc.assert(
       fc.property(leaderFrames, fc.nat(), fc.nat({ max: 255 }), (frame, seed, byte) => {
         const encoded = response.encode(frame)
         const index = seed % encoded.length

@@ -12,7 +12,7 @@ import {
   withCompression,
 } from '@naru/records'
 import { appendMarker } from '@naru/replicas'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ack, TestLeader } from '../testing/test-leader.ts'
 import { DeliveryScanner } from './delivery-scanner.ts'
@@ -202,7 +202,7 @@ it('delivers up to a corrupt batch, and then reports it', async () => {
   expect(leader.warnings).toEqual(['share-read-failed'])
 })
 
-it('scans the same keys and delays wherever the chunks of a batch end', () => {
+it('scans the same keys and delays wherever the chunks of a batch end', async () => {
   const headerKey = fc.constantFrom(deliverAtHeader, 'naru.deliver.at.mx', 'other')
   const headerValue = fc.oneof(
     fc.nat().map(String),
@@ -215,7 +215,7 @@ it('scans the same keys and delays wherever the chunks of a batch end', () => {
     }),
   })
   const toBuffer = (text: string | null) => (text === null ? null : Buffer.from(text))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fields, { minLength: 1 }),
       fc.integer({ min: 1, max: 200 }),

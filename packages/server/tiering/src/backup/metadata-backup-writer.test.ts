@@ -1,7 +1,7 @@
 import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
 import { imageRecords, restoreImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { verifyMetadataBackup } from '../status/verify-backups.ts'
 import { TestBroker } from '../testing/test-broker.ts'
@@ -34,7 +34,7 @@ function setUp() {
 
 it('keeps a backup with lost changes, however far the restored metadata advances', async () => {
   const count = (min: number) => fc.integer({ min, max: 4 })
-  const property = fc.asyncProperty(count(0), count(1), count(0), async (kept, lost, later) => {
+  const property = fc.property(count(0), count(1), count(0), async (kept, lost, later) => {
     const { clock, broker, ports, backUp, copy, stored } = setUp()
     const change = async (prefix: string, times: number) => {
       for (let index = 0; index < times; index++) {

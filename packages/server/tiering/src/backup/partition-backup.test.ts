@@ -6,7 +6,7 @@ import { batchesOf, fillerBatch, isControl, readBatchHeader, recordsOf } from '@
 import { backupsRoot, emptyManifest, manifestCodec, SegmentBuilder } from '@naru/remote-log'
 import type { LocalReplica } from '@naru/replicas'
 import { TestLog } from '@naru/replicas/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { Sweeper } from '../leader/sweeper.ts'
 import { BackupLoader } from '../restore/backup-loader.ts'
@@ -71,7 +71,7 @@ async function openPartition(
 async function restore(source: SimulatedObjectStore) {
   const { test, broker, replica } = await openPartition(source)
   broker.cluster.image.restore = loading
-  for (let isLoaded = false; !isLoaded; ) {
+  for (let isLoaded = false; !isLoaded;) {
     const loader = new BackupLoader(broker.ports)
     await test.clock.drive(loader.step(replica) as Promise<void>)
     const next = loader.step(replica)
@@ -80,7 +80,7 @@ async function restore(source: SimulatedObjectStore) {
   }
   const { logStartOffset: start, logEndOffset: end } = test.log
   const latest = new Map<string, bigint>()
-  for (let offset = start; offset < end; ) {
+  for (let offset = start; offset < end;) {
     const read = test.log.read({ offset, upTo: end, maxBytes: 1 << 20, minOneBatch: true })
     for (const batch of batchesOf(await test.clock.drive(read))) {
       const header = readBatchHeader(batch)
@@ -109,7 +109,7 @@ const step = fc.record({
 })
 
 it('restores the committed records at their offsets, after any sequence of operations', async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { minLength: 20, maxLength: 60 }),
     fc.boolean(),
     async (steps, isSharing) => {

@@ -294,7 +294,7 @@ export class PartitionBackup {
     const { replica, settings, clock, random } = this.#options
     const upTo = replica.lastStableOffset
     const segments: UploadedSegment[] = []
-    for (let offset = from; offset < upTo; ) {
+    for (let offset = from; offset < upTo;) {
       const segment = await this.#withSlot(async () => {
         const maxBytes = settings.segmentBytes
         const read = await this.#read({ from: offset, upTo, maxBytes, allowsCompacted })

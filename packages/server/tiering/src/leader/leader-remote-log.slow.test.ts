@@ -4,7 +4,7 @@ import { isError, kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { claim, isPage, type Manifest, manifestCodec } from '@naru/remote-log'
 import { appendFromCoordinator } from '@naru/replicas'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { ClusterBucket } from '../cluster-bucket.ts'
 import { markerKey } from '../marker.ts'
@@ -100,20 +100,16 @@ it('uploads a small segment after the upload interval', async () => {
 
 it('retains retention.bytes across pages, the manifest and the local log', async () => {
   const writes = fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1, maxLength: 6 })
-  const property = fc.asyncProperty(
-    writes,
-    fc.integer({ min: 1, max: 20 }),
-    async (counts, kept) => {
-      const test = new TestPartition()
-      const replica = await test.lead(1, { 'retention.bytes': kept * batchBytes })
-      for (const count of counts) await test.write(replica, count)
-      const { logEndOffset } = replica.log
-      expect(test.manifest.startOffset).toBe(BigInt(Math.max(0, Number(logEndOffset) - kept)))
-      await test.run(replica, 4_000)
-      const segments = test.store.keys(prefix).filter((key) => key.endsWith('.segment'))
-      expect(segments).toHaveLength(Math.min(kept, Number(logEndOffset)))
-    },
-  )
+  const property = fc.property(writes, fc.integer({ min: 1, max: 20 }), async (counts, kept) => {
+    const test = new TestPartition()
+    const replica = await test.lead(1, { 'retention.bytes': kept * batchBytes })
+    for (const count of counts) await test.write(replica, count)
+    const { logEndOffset } = replica.log
+    expect(test.manifest.startOffset).toBe(BigInt(Math.max(0, Number(logEndOffset) - kept)))
+    await test.run(replica, 4_000)
+    const segments = test.store.keys(prefix).filter((key) => key.endsWith('.segment'))
+    expect(segments).toHaveLength(Math.min(kept, Number(logEndOffset)))
+  })
   await fc.assert(property, { numRuns: 15 })
 })
 

@@ -71,7 +71,7 @@ class Backlog extends TestPartition {
   async read({ remoteLog }: LocalReplica): Promise<Buffer> {
     const upTo = BigInt(this.batches.length)
     const parts: Buffer[] = []
-    for (let offset = 0n; offset < upTo; ) {
+    for (let offset = 0n; offset < upTo;) {
       const read = await remoteLog?.reader.read({ offset, upTo, maxBytes: 1, minOneBatch: true })
       if (read === undefined || isError(read)) throw new Error(read?.message)
       parts.push(read)

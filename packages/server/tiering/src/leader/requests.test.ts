@@ -4,7 +4,7 @@ import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
 import { isError, kafkaErrors } from '@naru/model'
 import { advanceStart, logsRoot, manifestCodec } from '@naru/remote-log'
 import type { LocalReplica, RemoteLog, RemoteLogs } from '@naru/replicas'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { currentLeadership, ownBucket } from '../testing/test-broker.ts'
 import {
@@ -93,7 +93,7 @@ it.each([1n, 3n, 9n, 12n])('deletes the objects below %i without a listing', asy
 
 it('a sweep gives each partition its objects, and skips those of other brokers', async () => {
   const partition = fc.record({ objects: fc.nat(25), isLed: fc.boolean() })
-  const property = fc.asyncProperty(fc.array(partition, { maxLength: 14 }), async (partitions) => {
+  const property = fc.property(fc.array(partition, { maxLength: 14 }), async (partitions) => {
     const clock = new SimulatedClock()
     const store = new SimulatedObjectStore(clock, new SeededRandom(1))
     store.faults = { ...store.faults, pageSize: 10 }

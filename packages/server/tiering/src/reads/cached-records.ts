@@ -29,7 +29,7 @@ export function readCachedRecords(
   let { offset } = request
   let sizeBytes = 0
   let costBytes = 0
-  for (let block = first; ; ) {
+  for (let block = first; ;) {
     const batches = block.read({ ...request, offset, maxBytes: maxBytes - sizeBytes })
     const endOffset = endOffsetOf(batches) ?? offset
     const isComplete = endOffset >= min(block.endOffset, upTo)

@@ -2,7 +2,7 @@ import { ObjectStoreError } from '@naru/base'
 import { SeededRandom } from '@naru/fakes'
 import { isError, kafkaErrors } from '@naru/model'
 import { baseOffsetAt } from '@naru/records'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ColdBroker, type LogShape } from '../testing/cold-broker.ts'
 import { readTimeoutMs, streamIdleMs } from './read-stream.ts'
@@ -127,7 +127,7 @@ describe('generated readers', () => {
   }
 
   it('download each byte once if they are alone, at any speed and width', async () => {
-    const property = fc.asyncProperty(consumer, fc.nat(), async (reader, seed) => {
+    const property = fc.property(consumer, fc.nat(), async (reader, seed) => {
       const settings = { ...smallSettings, cacheBytes: 2 << 20 }
       const { broker, storedBytes, downloadedBytes } = await replay([reader], seed, settings)
       expect(downloadedBytes).toBe(storedBytes)
@@ -138,7 +138,7 @@ describe('generated readers', () => {
 
   it('get no error, and download little twice, if they share the cache', async () => {
     const consumers = fc.array(consumer, { minLength: 2, maxLength: 6 })
-    const property = fc.asyncProperty(consumers, fc.nat(), async (readers, seed) => {
+    const property = fc.property(consumers, fc.nat(), async (readers, seed) => {
       const { broker, storedBytes, downloadedBytes } = await replay(readers, seed)
       expect(downloadedBytes).toBeLessThan(1.3 * storedBytes)
       expect(broker.errors).toEqual([])
@@ -151,7 +151,7 @@ describe('generated readers', () => {
   it('all finish if the cache has room for only a few of their blocks', async () => {
     const narrow = consumer.map((it) => ({ ...it, partitionCount: Math.min(it.partitionCount, 2) }))
     const consumers = fc.array(narrow, { minLength: 8, maxLength: 16 })
-    const property = fc.asyncProperty(consumers, fc.nat(), async (readers, seed) => {
+    const property = fc.property(consumers, fc.nat(), async (readers, seed) => {
       await replay(readers, seed, { ...smallSettings, cacheBytes: 16 << 10 })
     })
     await fc.assert(property, { numRuns: 10 })
@@ -166,7 +166,7 @@ describe('generated readers', () => {
         return { valueBytes: 950, batchesPerChunk, chunksPerSegment, segments, pageSize }
       })
     const merges = fc.array(fc.tuple(fc.nat(200), shapes), { minLength: 1, maxLength: 4 })
-    const property = fc.asyncProperty(shapes, merges, fc.nat(47), async (first, later, time) => {
+    const property = fc.property(shapes, merges, fc.nat(47), async (first, later, time) => {
       const broker = new ColdBroker(smallSettings)
       const log = broker.createLog(first)
       const [partition] = broker.open(log) as [RemoteLogReader]

@@ -1,6 +1,6 @@
 import { assert } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Account, type Lease, minLeaseMs, ReadBudget } from './read-budget.ts'
 import { readLimitsOf } from './read-limits.ts'
@@ -46,7 +46,7 @@ const forever = 1e9
 
 it('gives each reader its share, although earlier ones never read what they hold', async () => {
   const reader = fc.record({ principal, bytes: fc.integer({ min: 4_000, max: 16_000 }) })
-  const property = fc.asyncProperty(fc.array(reader, { maxLength: 10 }), async (arrivals) => {
+  const property = fc.property(fc.array(reader, { maxLength: 10 }), async (arrivals) => {
     const test = setUp()
     const readers = []
     for (const arrival of arrivals) {
@@ -73,7 +73,7 @@ it('starves no reader, even one whose block exceeds the capacity', async () => {
     bytes: fc.constantFrom(20_000, 300_000, 2 * capacityBytes),
     readMs: fc.constantFrom(10, 700, forever),
   })
-  const property = fc.asyncProperty(fc.array(reader, { maxLength: 10 }), async (arrivals) => {
+  const property = fc.property(fc.array(reader, { maxLength: 10 }), async (arrivals) => {
     const test = setUp()
     const readers = arrivals.map((arrival) => startReader(test, arrival))
     // At worst, the turn of each principal comes once for each reader, and takes a whole hold.

@@ -31,7 +31,7 @@ import {
   readBatchesAt,
 } from '@naru/replicas'
 import { assignment, startReplica } from '@naru/replicas/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { LeaderRemoteLog } from '../leader/leader-remote-log.ts'
 import { LeaderRemoteLogs } from '../leader-remote-logs.ts'
@@ -138,7 +138,7 @@ class TestBroker {
   async consume(replica: LocalReplica, from: bigint, options: FetchOptions = {}) {
     const offsets: bigint[] = []
     const end = options.isReadCommitted ? replica.lastStableOffset : replica.log.logEndOffset
-    for (let offset = from; offset < end; ) {
+    for (let offset = from; offset < end;) {
       const [result] = (await this.fetchAll([[replica, offset]], options)) as [FetchedPartition]
       if (result.error !== NONE) expect(result.error.name).toBe(KAFKA_STORAGE_ERROR.name)
       offsets.push(...visibleOffsets(result).filter((visible) => visible >= offset))
@@ -227,7 +227,7 @@ it('responds like a partition that is not tiered', async () => {
     pageSize: fc.integer({ min: 1, max: 3 }),
   })
   const reads = fc.record({ deleted: fraction, from: fraction, maxBytes: fc.nat(3_000) })
-  const property = fc.asyncProperty(steps, shape, reads, async (history, settings, read) => {
+  const property = fc.property(steps, shape, reads, async (history, settings, read) => {
     const broker = new TestBroker(settings)
     const { clock } = broker
     const { replica: plain } = await broker.start({ isTiered: false })
@@ -267,7 +267,7 @@ it('responds like a partition that is not tiered', async () => {
 it('a consumer misses only the offsets that a repair has given up', async () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(1_500)), { minLength: 1, maxLength: 4 })
   await fc.assert(
-    fc.asyncProperty(steps, damage, fc.nat(), async (history, harms, localStart) => {
+    fc.property(steps, damage, fc.nat(), async (history, harms, localStart) => {
       const test = new TestBroker({ segmentBytes: 1_500, chunkBytes: 400, cacheBytes: 1 << 20 })
       const { clock, store } = test
       const { replica } = await test.start()
@@ -304,7 +304,7 @@ it('a consumer misses only the offsets that a repair has given up', async () => 
 
 it('finds the largest timestamp of the records that are not deleted', async () => {
   const timestamps = fc.array(fc.nat(20), { minLength: 10, maxLength: 40 })
-  const property = fc.asyncProperty(timestamps, fc.nat(8), async (all, start) => {
+  const property = fc.property(timestamps, fc.nat(8), async (all, start) => {
     const broker = new TestBroker({ pageSize: 2, segmentBytes: 2_000 })
     const { replica } = await broker.start()
     for (const timestamp of all) append(replica, [timestamp], 450)
@@ -705,7 +705,7 @@ it('shares the fetch quota among consumers without an error, and spares local re
   fetchQuota.setRate(rate)
   const startMs = clock.monotonic()
   const consume = async (replica: LocalReplica) => {
-    for (let offset = 0n; offset < 10n; ) {
+    for (let offset = 0n; offset < 10n;) {
       const [result] = await broker.fetchAll([[replica, offset]], { maxBytes: 1_100 })
       expect(result?.error).toBe(NONE)
       offset = endOffsetOf(result?.records as Buffer) ?? offset

@@ -41,7 +41,7 @@ export class TimestampSearch {
     if (!this.#request.isNewest) return this.#firstBatch()
     // Finds the newest batch by trying the spans' timestamps in descending order. The largest may
     // find nothing, because it can belong to a record outside the searched offsets.
-    for (this.#timestamp = 1n << 63n; this.#timestamp >= this.#request.timestamp; ) {
+    for (this.#timestamp = 1n << 63n; this.#timestamp >= this.#request.timestamp;) {
       this.#runnerUp = noTimestamp
       const batch = await this.#firstBatch()
       if (batch !== undefined || this.#runnerUp === noTimestamp) return batch
@@ -75,7 +75,7 @@ export class TimestampSearch {
 
   /** Blocks that were cached before a merge may each have only a part of the chunk. */
   async #searchChunk({ baseOffset, endOffset }: Span): Promise<Buffer | undefined> {
-    for (let offset = max(baseOffset, this.#request.from); offset < endOffset; ) {
+    for (let offset = max(baseOffset, this.#request.from); offset < endOffset;) {
       const request = { offset, ticket: this.#ticket }
       const { batch, nextOffset } = await this.#objects.read(this.#manifest, request, (block) => ({
         batch: this.#searchBlock(block, offset, endOffset),

@@ -72,7 +72,7 @@ export async function recoverPage(
     .filter((segment) => segment !== undefined)
     .sort((a, b) => Number(a.extent.endOffset - b.extent.endOffset))
   const chain: RecoveredSegment[] = []
-  for (let upTo = page.endOffset; ; ) {
+  for (let upTo = page.endOffset; ;) {
     const earlier = ascending.filter(({ extent }) => extent.baseOffset < upTo)
     const last = earlier.find(({ extent }) => extent.endOffset >= upTo) ?? earlier.at(-1)
     if (last === undefined) return chain.reverse()

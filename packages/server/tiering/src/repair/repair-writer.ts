@@ -62,7 +62,7 @@ export class RepairWriter {
   async #upload(piece: Piece): Promise<Extent[]> {
     const { objects, uploads } = this.#options
     const segments: Extent[] = []
-    for (let startOffset = piece.startOffset; startOffset < piece.endOffset; ) {
+    for (let startOffset = piece.startOffset; startOffset < piece.endOffset;) {
       await uploads.acquire()
       try {
         const { extent, parts } = await this.#build({ ...piece, startOffset })
@@ -113,7 +113,7 @@ export class RepairWriter {
   #fill(piece: Piece): BuiltSegment {
     const { epochs } = this.#options.manifest
     const batches: Buffer[] = []
-    for (let baseOffset = piece.startOffset; baseOffset < piece.endOffset; ) {
+    for (let baseOffset = piece.startOffset; baseOffset < piece.endOffset;) {
       const index = epochs.findLastIndex(({ startOffset }) => startOffset <= baseOffset)
       const epochEnd = min(epochs[index + 1]?.startOffset ?? piece.endOffset, piece.endOffset)
       const count = min(epochEnd - baseOffset, maxFillerOffsets)

@@ -3,7 +3,7 @@ import { ObjectStoreError, silentLogger } from '@naru/base'
 import { isError } from '@naru/model'
 import { batchesOf, encodeBatch, readBatchHeader } from '@naru/records'
 import { type Extent, isPage, SegmentBuilder } from '@naru/remote-log'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { listedExtents, sweep } from '../leader/garbage.ts'
 import { type OffsetRange, readSpans } from '../status/damage.ts'
@@ -87,7 +87,7 @@ it('gives up exactly the offsets that neither the store nor the leader has', asy
     logStartOffset: fc.bigInt(0n, 40n),
   })
   await fc.assert(
-    fc.asyncProperty(damage, async ({ segments, pages, startOffset, logStartOffset }) => {
+    fc.property(damage, async ({ segments, pages, startOffset, logStartOffset }) => {
       const log = new StoredLog(segments.length, startOffset % BigInt(3 * segments.length))
       const lostPages = log.pages.filter((_, index) => pages[index])
       for (const { name } of lostPages) log.store.remove(log.objects.keyOf(name))

@@ -1,7 +1,7 @@
 import { ObjectStoreError } from '@naru/base'
 import { offsetsTopic } from '@naru/model'
 import { advanceStart, type Extent } from '@naru/remote-log'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { setUp } from '../testing/lost-cluster.ts'
 import { share } from '../testing/source-cluster.ts'
@@ -19,7 +19,7 @@ it('ends a log at its last intact record, and reports the missing ones before it
   const harmOrNone = fc.option(fc.constantFrom(...harms), { freq: 3 })
   const plan = fc.array(harmOrNone, { minLength: 1, maxLength: 9 })
   await fc.assert(
-    fc.asyncProperty(plan, fc.bigInt(0n, 2n), async (damage, startOffset) => {
+    fc.property(plan, fc.bigInt(0n, 2n), async (damage, startOffset) => {
       const log = new StoredLog(damage.length, startOffset)
       for (const [index, harm] of damage.entries())
         if (harm !== null) log.harm(log.segments[index] as Extent, harm)

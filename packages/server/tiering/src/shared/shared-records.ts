@@ -51,7 +51,7 @@ export async function previewSharedRecords(ports: RestorePorts): Promise<SharedR
       const prefix = partition.keyOf('')
       const known = spans.get(prefix) ?? []
       let preview = manifest
-      for (let next: Manifest | undefined = manifest; next !== undefined; ) {
+      for (let next: Manifest | undefined = manifest; next !== undefined;) {
         preview = previewFold({ ...next, sequence: manifest.sequence }, known, ports.clock.now())
         next = bridge(ports, { prefix, manifest: preview, spans: known })
       }
@@ -66,7 +66,7 @@ export async function foldSharedRecords(ports: RestorePorts): Promise<SharedReco
   const objects = await listSharedObjects(store)
   const targetOf = (partition: RemotePartition) => PartitionObjects.of(store, partition)
   const remainders = new Map(await foldSharedObjects(ports, { source: store, objects, targetOf }))
-  for (let open = [...remainders.values()]; open.length > 0; ) {
+  for (let open = [...remainders.values()]; open.length > 0;) {
     const bridged = await storeBridges(ports, open)
     const keys = new Set(bridged.flatMap(({ keys }) => [...keys]))
     const prefixes = new Set(bridged.map(prefixOf))

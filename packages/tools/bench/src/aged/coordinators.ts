@@ -60,7 +60,7 @@ export class Coordinators implements Disposable {
   async trySend(requests: KeyedRequests, retryMs: number): Promise<Map<string, KafkaError>> {
     const startMs = performance.now()
     const errors = new Map<string, KafkaError>()
-    for (let { keys } = requests; ; ) {
+    for (let { keys } = requests; ;) {
       await this.#sendOnce({ ...requests, keys }, errors)
       keys = [...errors].flatMap(([key, { retriable }]) => (retriable ? key : []))
       const elapsedMs = performance.now() - startMs

@@ -32,7 +32,7 @@ async function produce(driver: Driver, workload: Workload): Promise<Measurement>
   const keys = Array.from({ length: keyCount }, (_, index) => Buffer.from(`key-${index}`))
   const producer = await driver.producer(workload)
   const send = async (count: number) => {
-    for (let sent = 0; sent < count; ) {
+    for (let sent = 0; sent < count;) {
       const messages = []
       while (messages.length < batch && sent < count)
         messages.push({ topic, key: keys[sent++ % keyCount] as Buffer, value })

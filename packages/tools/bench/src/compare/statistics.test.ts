@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { formatMarkdown } from './report.ts'
 import { type Summary, summarize, verdictOf } from './statistics.ts'
@@ -10,10 +10,10 @@ it('summarizes rounds by their median and range', () => {
   expect(summarize([])).toBeUndefined()
 })
 
-it('reports a difference only if every round of one side beats every round of the other', () => {
+it('reports a difference only if every round of one side beats every round of the other', async () => {
   const rounds = fc.array(fc.nat(12), { minLength: 3, maxLength: 5 })
   const beats = (a: number[], b: number[]) => a.every((x) => b.every((y) => x > y))
-  fc.assert(
+  await fc.assert(
     fc.property(rounds, rounds, fc.integer({ min: -12, max: 12 }), (baseline, base, shift) => {
       const current = base.map((value) => value + shift)
       const verdicts = (['higher', 'lower'] as const).map((better) =>

@@ -10,7 +10,7 @@ import { partitions, Scenario, topic } from './scenario.contract.ts'
 async function readAll(client: Client, partition: number): Promise<string[]> {
   const options = { isolationLevel: 'read_committed' } as const
   const values: string[] = []
-  for (let offset = 0n; ; ) {
+  for (let offset = 0n; ;) {
     const { records, nextOffset } = await client.fetch({ topic, partition, offset }, options)
     if (nextOffset === offset) return values
     values.push(...records.map(({ value }) => String(value)))

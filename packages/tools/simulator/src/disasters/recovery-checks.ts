@@ -160,7 +160,7 @@ function checkContinuation(world: World, name: TopicIdPartition, entries: readon
 async function readPartition(history: History, name: TopicIdPartition) {
   const entries: Entry[] = []
   let startOffset = 0n
-  for (let position = 0n; history.image.topicsById.has(name.topicId); ) {
+  for (let position = 0n; history.image.topicsById.has(name.topicId);) {
     const request = { ...fetchRequest(name, position, {}), maxWaitMs: 20 }
     const response = await requestLeader(history, name, apis.fetch, request)
     const result = response?.responses[0]?.partitions[0]

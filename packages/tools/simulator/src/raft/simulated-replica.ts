@@ -112,7 +112,7 @@ export class SimulatedReplica {
     this.#isPumpDue = true
     this.#schedule(this.#env.random.below(3) / 2, () => {
       this.#isPumpDue = false
-      for (let isBusy = true; isBusy; ) isBusy = this.#handle((this.raft as Raft).takeReady())
+      for (let isBusy = true; isBusy;) isBusy = this.#handle((this.raft as Raft).takeReady())
       this.#check()
       this.#arm()
     })

@@ -141,7 +141,7 @@ export function shadowOf(
  * once, while the small ones before it may still be only in the journal.
  */
 export function firstHole(content: Buffer): number | undefined {
-  for (let position = 0; position + batchHeaderBytes <= content.length; ) {
+  for (let position = 0; position + batchHeaderBytes <= content.length;) {
     const sizeBytes = batchSizeAt(content, position)
     if (sizeBytes < batchHeaderBytes) return position
     position += sizeBytes

@@ -41,7 +41,7 @@ export async function readAll(cluster: ReplicationCluster, name: TopicIdPartitio
       })
     })
   const records: StoredRecord[] = []
-  for (let position = 0n; ; ) {
+  for (let position = 0n; ;) {
     const result = await retry(cluster, () => fetch(position))
     const bytes = result.records ?? Buffer.alloc(0)
     records.push(...readCommitted(bytes, result).filter(({ offset }) => offset >= position))

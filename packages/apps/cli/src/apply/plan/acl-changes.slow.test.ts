@@ -1,6 +1,6 @@
 import type { Acl } from '@naru/client'
 import { aclKey } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { aclsOf } from '../../security/service-acls.ts'
 import { ResourceFiles } from '../file/resource-files.ts'
@@ -131,7 +131,7 @@ describe('pairs of resource files', () => {
   const afterApplying = (acls: readonly Entry[]) =>
     planFor([{ acls }], []).changes.reduce<Acl[]>(applied, [])
 
-  it("leaves the principals of the second with exactly its ACLs, and the others with the first's", () => {
+  it("leaves the principals of the second with exactly its ACLs, and the others with the first's", async () => {
     const property = fc.property(pairs, ({ a, files, expected }) => {
       const before = afterApplying(a)
       const { changes, problems } = planFor(files, before)
@@ -140,10 +140,10 @@ describe('pairs of resource files', () => {
       expect(new Set(after.map(textOf))).toEqual(new Set(expected.map(textOf)))
       expect(planFor(files, after).changes).toEqual([])
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
-  it('never interrupts what both allow, allows what both deny, or opens a topic to everyone', () => {
+  it('never interrupts what both allow, allows what both deny, or opens a topic to everyone', async () => {
     const property = fc.property(pairs, ({ a, files, expected, isAllowedByDefault }) => {
       let acls = afterApplying(a)
       const { changes, problems } = planFor(files, acls, { isAllowedByDefault })
@@ -160,7 +160,7 @@ describe('pairs of resource files', () => {
         expect([...current.difference(first.union(last))]).toEqual([])
       }
     })
-    fc.assert(property, { numRuns: 300 })
+    await fc.assert(property, { numRuns: 300 })
   })
 })
 

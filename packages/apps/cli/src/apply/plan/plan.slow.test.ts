@@ -1,6 +1,6 @@
 import type { Acl } from '@naru/client'
 import { aclKey, quotaEntityKey, topicConfigKey } from '@naru/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { withChanges } from '../config-keys.ts'
 import { exportFile } from '../file/export-file.ts'
@@ -171,7 +171,7 @@ describe('properties', () => {
     expect(text).toContain(`'${name}':`)
   })
 
-  it('turns any cluster into the export of any other, and then plans nothing', () => {
+  it('turns any cluster into the export of any other, and then plans nothing', async () => {
     const comparable = (state: Observation) => ({
       ...state,
       groupConfigs: new Map(
@@ -188,10 +188,10 @@ describe('properties', () => {
       const unpruned = plan(declared, target, {}).changes.filter(({ kind }) => kind !== 'ACLs')
       expect(unpruned.map(({ action }) => action)).not.toContain('delete')
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
-  it('reports every step at which a topic keeps less than before', () => {
+  it('reports every step at which a topic keeps less than before', async () => {
     const keptBy = (state: Observation, name: string) =>
       ['1', '2'].flatMap((id) => {
         const value = (key: string) =>
@@ -219,7 +219,7 @@ describe('properties', () => {
         expect(reported).toEqual(reduced)
       }
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 })
 

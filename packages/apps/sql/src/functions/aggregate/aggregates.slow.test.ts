@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { arrayOf, DOUBLE, INTEGER } from '../../types/sql-type.ts'
 import type { Row, SqlValue } from '../../types/value.ts'
@@ -57,9 +57,9 @@ describe('aggregates', () => {
     ['LATEST_BY_OFFSET', 3],
     ['TOPK', 3],
     ['TOPKDISTINCT', 3],
-  ])('%s of two merged sessions equals that of one', (name, ...constants) => {
+  ])('%s of two merged sessions equals that of one', async (name, ...constants) => {
     const { fold, merge, result } = aggregatorOf(name, ...constants)
-    fc.assert(
+    await fc.assert(
       fc.property(values, values, (first, second) => {
         expectSame(result(merge(fold(first), fold(second))), result(fold([...first, ...second])))
       }),
@@ -68,9 +68,9 @@ describe('aggregates', () => {
 
   it.each(['COUNT', 'SUM', 'AVG', 'STDDEV_SAMP', 'VAR_POP', 'HISTOGRAM', 'ATTR'])(
     '%s reverts a row of a table',
-    (name) => {
+    async (name) => {
       const { fold, undo, result } = aggregatorFor('table', name)
-      fc.assert(
+      await fc.assert(
         fc.property(
           values.filter(({ length }) => length > 0),
           (rows) => {
@@ -81,14 +81,17 @@ describe('aggregates', () => {
     },
   )
 
-  it.each(['COLLECT_LIST', 'ARRAY_AGG'])('%s keeps its order as the oldest row leaves', (name) => {
-    const { fold, undo, result } = aggregatorFor('table', name)
-    fc.assert(
-      fc.property(fc.array(fc.option(fc.nat(2)), { minLength: 1 }), (rows) => {
-        expectSame(result(undo!(fold(rows), rows.slice(0, 1))), result(fold(rows.slice(1))))
-      }),
-    )
-  })
+  it.each(['COLLECT_LIST', 'ARRAY_AGG'])(
+    '%s keeps its order as the oldest row leaves',
+    async (name) => {
+      const { fold, undo, result } = aggregatorFor('table', name)
+      await fc.assert(
+        fc.property(fc.array(fc.option(fc.nat(2)), { minLength: 1 }), (rows) => {
+          expectSame(result(undo!(fold(rows), rows.slice(0, 1))), result(fold(rows.slice(1))))
+        }),
+      )
+    },
+  )
 
   it.each(['stream', 'table'] as const)('VAR_POP of a %s is exact far from zero', (input) => {
     const { fold, merge, result } = aggregatorFor(input, 'VAR_POP')

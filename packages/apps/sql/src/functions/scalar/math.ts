@@ -15,9 +15,7 @@ import { acceptingNull, fixed, optional, scalar, withKsqldb } from '../builders.
 import { ANY_DECIMAL, type Call, type ScalarOverload } from '../definition.ts'
 
 type Rounding =
-  | typeof Decimal.ROUND_DOWN
-  | typeof Decimal.ROUND_HALF_CEIL
-  | typeof Decimal.ROUND_HALF_UP
+  typeof Decimal.ROUND_DOWN | typeof Decimal.ROUND_HALF_CEIL | typeof Decimal.ROUND_HALF_UP
 
 const toBigint = castBetween(DOUBLE, BIGINT) as (value: SqlValue) => SqlValue
 const radians = (degrees: number) => degrees * (Math.PI / 180)

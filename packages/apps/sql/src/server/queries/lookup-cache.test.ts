@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compileRowQuery } from '../../engine/row-query.ts'
 import type { Literal, StatementOf } from '../../parser/ast.ts'
@@ -31,11 +31,11 @@ it('serves another key until the catalog changes', () => {
   expect(cache.find(`${rates}2;`, { ...catalog })).toBeUndefined()
 })
 
-it('finds only the key that the parser finds', () => {
+it('finds only the key that the parser finds', async () => {
   const cache = cacheOf(`${users}'a'`, `${rates}1`)
   const unit = fc.constantFrom(..."''a0799 =;-.\n", "'a'", '2147483648', ' OR id = ')
   const lookups = fc.tuple(fc.constantFrom(users, rates), fc.string({ unit, maxLength: 4 }))
-  fc.assert(
+  await fc.assert(
     fc.property(lookups, ([prefix, rest]) => {
       const key = cache.find(prefix + rest, catalog)?.key
       if (key === undefined) return

@@ -13,8 +13,7 @@ const flags = { standalone: 1, groupCommitId: 2, preparedXa: 64 }
 
 /** What MySQL would log as a statement after the GTID. */
 export type Opening =
-  | { readonly kind: 'begin' }
-  | { readonly kind: 'xaStart'; readonly name: string }
+  { readonly kind: 'begin' } | { readonly kind: 'xaStart'; readonly name: string }
 
 export function readMariaDbGtid(reader: ByteReader, serverId: number) {
   const sequence = reader.bytes(8).readBigUInt64LE()
