@@ -163,6 +163,15 @@ describe('layers', () => {
     expect(packages.filter((entry) => entry.group === 'server' && layerOf(entry) < 0)).toEqual([])
   })
 
+  // The images and the bundle of the slow tests have no directory for each workspace.
+  it("finds the workspaces' dependencies in the root's node_modules", () => {
+    const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'))
+    const nested = Object.keys(packages).filter((path) =>
+      /^packages\/.*\/node_modules\//.test(path),
+    )
+    expect(nested).toEqual([])
+  })
+
   it('declares no unused dependencies', () => {
     const unused = packages.flatMap(({ name, dependencies }) => {
       const used = new Set(
