@@ -30,11 +30,15 @@ COPY packages packages
 COPY deploy/*.* deploy/
 RUN node dev/image.ts /target "$(cat /target/cpu)" /images
 
-# The programs that health checks and start scripts use. Node's symbols only serve debuggers.
-FROM node:26-bookworm-slim AS dev-system
-RUN apt-get update && apt-get install -y --no-install-recommends \
-      binutils ca-certificates curl net-tools netcat-openbsd procps \
+# Node's symbols take over 30 MB, and only serve native debuggers and profilers.
+FROM node:26-bookworm-slim AS runtime
+RUN apt-get update && apt-get install -y --no-install-recommends binutils \
  && strip /usr/local/bin/node
+
+# The programs that health checks and start scripts use.
+FROM runtime AS dev-system
+RUN apt-get update && apt-get install -y --no-install-recommends \
+      ca-certificates curl net-tools netcat-openbsd procps
 COPY deploy/copy-system /usr/local/bin/
 COPY --from=build /images/dev /opt/naru
 RUN copy-system /system /etc/passwd /etc/group /etc/os-release $(find /lib/terminfo -type f) \
@@ -56,7 +60,7 @@ EXPOSE 9092
 CMD ["/etc/kafka/docker/run"]
 
 # The final image has only Node and the shared libraries it needs: no shell, no package manager.
-FROM node:26-bookworm-slim AS system
+FROM runtime AS system
 COPY deploy/copy-system /usr/local/bin/
 COPY --from=build /images/default /opt/naru
 WORKDIR /opt/naru
