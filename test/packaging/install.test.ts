@@ -1,6 +1,6 @@
 // Builds the packages once, and installs the tarballs in empty projects outside the repository, as
 // docs/guides/INSTALL.md describes. Third-party dependencies come from npm's cache or the registry.
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, delimiter, dirname, join, relative } from 'node:path'
@@ -226,7 +226,7 @@ it('the libraries use only the built-ins of the oldest Node, and those that the 
     compilerOptions,
   }
   project.write('tsconfig.json', JSON.stringify(config))
-  const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 1 })
+  const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 2 })
   // The first two files test whether the function exists, and only the command calls `execve`.
   const expected =
     /zlib-codecs\.ts.*(zstd|'transfer')|trust\.ts.*'getCACertificates'|v8-flags\.ts.*'execve'/i
@@ -365,7 +365,7 @@ describe('a project with the required tarballs', () => {
       typeRoots: [join(root, 'node_modules/@types')],
     }
     project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }))
-    const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 1 })
+    const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 2 })
     const expected = programs.flatMap((file) => [`${file}(1`, `${file}(2`])
     expect(errors.match(/^\S[^,]*/gm)?.sort(), errors).toEqual(expected.sort())
   })
@@ -444,7 +444,12 @@ describe('the application directory of the image', () => {
     const names = libraries.map((path) => basename(path))
     expect(names).toContain('libc.so.6')
     expect(entries().filter((entry) => entry.isFile() && names.includes(entry.name))).toEqual([])
-    const bytes = [process.execPath, ...libraries].map((path) => fs.statSync(path).size)
+    // The build strips Node, and Debian's libraries are stripped, unlike those of some toolchains.
+    const stripped = join(directory, 'stripped')
+    const bytes = [process.execPath, ...libraries].map((path) => {
+      execFileSync('strip', ['-o', stripped, path])
+      return fs.statSync(stripped).size
+    })
     // The build adds a compile cache.
     const cacheBytes = 10e6
     expect(bytes.reduce((sum, size) => sum + size, cacheBytes + sizeOf(image))).toBeLessThan(300e6)
