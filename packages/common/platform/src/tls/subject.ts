@@ -20,8 +20,16 @@ const keywords = new Map([
   ['0.9.2342.19200300.100.1.1', 'UID'],
   ['0.9.2342.19200300.100.1.25', 'DC'],
 ])
-/** UTF8String, PrintableString, T61String, IA5String, GeneralString and BMPString. */
-const stringTags = [12, 19, 20, 22, 27, 30]
+const latin1 = (bytes: Buffer) => bytes.toString('latin1')
+/** The string types by tag, decoded as in Java 25. Java 17 reads all of them as UTF-8. */
+const stringDecoders = new Map<number, (bytes: Buffer) => string>([
+  [12, (bytes) => bytes.toString()], // UTF8String
+  [19, latin1], // PrintableString
+  [20, latin1], // T61String
+  [22, latin1], // IA5String
+  [27, latin1], // GeneralString
+  [30, (bytes) => new TextDecoder('utf-16be', { ignoreBOM: true }).decode(bytes)], // BMPString
+])
 const versionTag = 0xa0
 /** Decoding takes quadratic time, and happens before the certificate is verified. */
 const maxOidBytes = 128
@@ -52,11 +60,11 @@ function attributeOf(attribute: Element): string {
   const [type, value] = childrenOf(attribute) as [Element, Element]
   const oid = oidOf(type.content)
   const keyword = keywords.get(oid)
-  if (keyword === undefined || !stringTags.includes(value.tag)) {
+  const decode = stringDecoders.get(value.tag)
+  if (keyword === undefined || decode === undefined) {
     return `${keyword ?? oid}=#${value.encoded.toString('hex')}`
   }
-  // Java 17 reads every type of string as UTF-8.
-  return `${keyword}=${escaped(value.content.toString())}`
+  return `${keyword}=${escaped(decode(value.content))}`
 }
 
 /** Java escapes more than RFC 2253 §2.4 requires: every `=` and `#`, and all outer blanks. */
