@@ -12,7 +12,7 @@ import type { DecimalStyle, Dialect } from '../format.ts'
 import { defaultLimits } from '../limits.ts'
 import { memoize } from '../memoize.ts'
 import { Traversal } from '../traversal.ts'
-import { type Struct, setOwn, toBytes } from '../values/primitives.ts'
+import { type Struct, setOwn, shortestFloat, toBytes } from '../values/primitives.ts'
 import { logicalTypeOf, readsAsText } from './logical-types.ts'
 import { defaultDatum } from './to-datum.ts'
 import { type AvroUnion, branchesOf } from './unions.ts'
@@ -140,7 +140,9 @@ function scalarJson(type: AvroType, datum: unknown): unknown {
     // A leading zero byte avoids that, and does not change the value.
     return type.kind === 'bytes' && readsAsText(type, text) ? `\0${text}` : text
   }
-  return typeof datum === 'number' && !Number.isFinite(datum) ? String(datum) : datum
+  if (typeof datum !== 'number') return datum
+  if (!Number.isFinite(datum)) return String(datum)
+  return type.kind === 'float' ? shortestFloat(datum) : datum
 }
 
 function scalarValue(writer: AvroType, reader: AvroType, datum: unknown): unknown {
