@@ -1,5 +1,6 @@
 // gRPC readers of highly compressed records, against a broker with the smallest memory budget.
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import http2 from 'node:http2'
 import { promisify } from 'node:util'
 import { connect } from '@naru/client'
@@ -81,12 +82,15 @@ function openCall(session: http2.ClientHttp2Session, path: string) {
 it('closes the connection with the most calls at the call limit', async () => {
   const session = http2.connect(`http://${broker.grpcAddress}`, { maxSessionMemory: 100 })
   session.on('error', () => {})
-  for (let count = 0; count <= 12_000; count++) openCall(session, '/naru.v1.ConsumerService/Tail')
+  const isClosed = () => session.closed || session.destroyed
+  await once(session, 'connect')
+  for (let count = 1; count <= 12_001 && !isClosed(); count++) {
+    openCall(session, '/naru.v1.ConsumerService/Tail')
+    // After a burst of thousands of calls to any server, Node's client reports a flood and closes.
+    if (count % 500 === 0) await new Promise((resolve) => session.ping(resolve))
+  }
   await eventually('the limit is reached', () => /call-limit-reached/.test(broker.log) || undefined)
-  await eventually(
-    'the connection is closed',
-    () => session.closed || session.destroyed || undefined,
-  )
+  await eventually('the connection is closed', () => isClosed() || undefined)
   session.destroy()
   using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
   expect((await stub.call('Fetch', { topic }))['records']).toHaveLength(1)
