@@ -62,6 +62,17 @@ describe('Avro values', () => {
     expect(codec.fromJson(codec.toJson(framed(hex)))).toEqual(framed(hex))
   })
 
+  it.each([
+    ['cdcccc3d', '0.1'],
+    ['0400004c', '33554450'],
+    // Java reads the shorter 7.038531e-26 as the preceding float.
+    ['fe43ae15', '7.0385313e-26'],
+  ])('prints the float %s as %s, like Java', async (hex, text) => {
+    const codec = await avro({ type: 'float' })
+    expect(codec.toJson(framed(hex))).toBe(text)
+    expect(codec.fromJson(text)).toEqual(framed(hex))
+  })
+
   it('agrees with plain avsc on the binary and JSON encodings', async () => {
     const codec = await avro(mixed)
     const type = avsc.Type.forSchema(mixed as avsc.Schema, { wrapUnions: true })

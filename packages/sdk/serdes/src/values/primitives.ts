@@ -67,9 +67,20 @@ export function toFloat32(value: unknown): number {
 export function shortestFloat(float: number): number {
   for (let digits = 1; digits <= 9 && float !== 0; digits++) {
     const rounded = Number(float.toPrecision(digits))
-    if (Math.fround(rounded) === float) return rounded
+    if (Math.fround(rounded) === float && !isFalseTie(rounded, float)) return rounded
   }
   return float
+}
+
+/**
+ * Whether a decimal of up to nine digits is halfway between `float` and its neighbor only because it
+ * was rounded to a double. Java parses a float without that step, and may then get the neighbor, as
+ * it does for 7.038531e-26.
+ */
+function isFalseTie(decimal: number, float: number): boolean {
+  const neighbor = 2 * decimal - float
+  if (neighbor === float || Math.fround(neighbor) !== neighbor) return false
+  return !/\.\d{8}0+e/.test(decimal.toExponential(100))
 }
 
 export function toBoolean(value: unknown): boolean {
