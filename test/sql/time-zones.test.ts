@@ -10,8 +10,8 @@ const misparsedByJava = / (HADT|IST|Irish Standard Time|British Summer Time)$/
 
 let java: string
 
-// Later versions print an offset in place of most abbreviations, such as GMT-03:00 for BRT. SQL keeps
-// the abbreviations, because a query must go on writing and parsing the same text.
+// Later versions print an offset in place of most abbreviations, such as GMT-03:00 for BRT. SQL
+// keeps the abbreviations, because a query must go on writing and parsing the same text.
 beforeAll(async () => {
   java = join(await fromConda('openjdk=17'), 'bin', 'java')
 })

@@ -73,9 +73,9 @@ export function shortestFloat(float: number): number {
 }
 
 /**
- * Whether a decimal of up to nine digits is halfway between `float` and its neighbor only because it
- * was rounded to a double. Java parses a float without that step, and may then get the neighbor, as
- * it does for 7.038531e-26.
+ * Whether a decimal of up to nine digits is halfway between `float` and its neighbor only because
+ * it was rounded to a double. Java parses a float without that step, and may then get the neighbor,
+ * as it does for 7.038531e-26.
  */
 function isFalseTie(decimal: number, float: number): boolean {
   const neighbor = 2 * decimal - float
