@@ -39,7 +39,7 @@ const commandOf = (pid?: number) => readFileSync(`/proc/${pid}/cmdline`, 'utf8')
 describe('on the Node that is tested', { tags: 'procfs' }, () => {
   it('a broker gets its V8 flags, and no warning', async () => {
     const { log, command } = await runBroker({})
-    expect(command).toEqual(expect.arrayContaining([...throughputFlags]))
+    expect(command).toEqual(expect.arrayContaining(['--expose-gc', ...throughputFlags]))
     expect(log).not.toContain('node-not-tested')
   })
 })
