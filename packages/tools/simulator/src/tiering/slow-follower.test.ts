@@ -1,0 +1,114 @@
+// Local retention does not wait for a follower that resets its log (D16). These tests show when
+// that keeps a follower out of the ISR, as docs/reference/TIERED-STORAGE.md describes.
+import { healthyNetwork, type SeededRandom } from '@naru/fakes'
+import { encodeBatch } from '@naru/records'
+import { appendFromCoordinator } from '@naru/replicas'
+import { assert, expect, it, onTestFinished, vi } from 'vitest'
+import { healthyDisk } from '../cluster/cluster-options.ts'
+import { fixedTopic } from '../replication/fixed-topic.ts'
+import { ReplicationCluster } from '../replication/replication-cluster.ts'
+import {
+  randomFailoverOptions,
+  randomReplicationOptions,
+} from '../replication/replication-options.ts'
+
+const { name, topicId } = fixedTopic
+const topicConfigs = {
+  'remote.storage.enable': 'true',
+  'local.retention.ms': '1',
+  'segment.ms': '500',
+  'naru.remote.upload.interval.ms': '100',
+  'min.insync.replicas': '1',
+}
+/** A reset has several durable operations, so it takes about two seconds. */
+const durableDelayMs = 300
+const produceIntervalMs = 100
+
+/** Broker 1 leads. Broker 2 returns with a slow disk, behind the leader's local log start. */
+async function start(checkIntervalMs: number) {
+  const cluster = new ReplicationCluster(1, {
+    cluster: (random: SeededRandom) => ({
+      ...randomFailoverOptions(random),
+      voters: 3,
+      observers: 0,
+      network: healthyNetwork,
+      disk: healthyDisk,
+      skewMs: 0,
+    }),
+    data: (random: SeededRandom) => ({
+      ...randomReplicationOptions(random),
+      directories: 1,
+      slowDiskChance: 0,
+      maxLagMs: 5_000,
+      revokesCommits: true,
+      tiering: { segmentBytes: 1_000, chunkBytes: 1_000, pageSize: 4 },
+      brokerSettings: {
+        'remote.log.storage.system.enable': true,
+        'naru.remote.storage.url': 's3://simulated',
+        'remote.log.manager.task.interval.ms': 100,
+        'log.retention.check.interval.ms': checkIntervalMs,
+      },
+    }),
+  })
+  const { clock, committedMetadata, nodes } = cluster
+  const isr = () => committedMetadata.image.topicsById.get(topicId)?.partitions[0]?.isr
+  const replicaOn = (nodeId: number) => cluster.brokerOf(nodeId)?.partitions?.get(name, 0)
+  const until = async (isDone: () => boolean) => {
+    await cluster.runUntil(clock.monotonic() + 30_000, isDone)
+    expect(isDone()).toBe(true)
+  }
+  for (const node of nodes) cluster.start(node)
+  onTestFinished(() => {
+    for (const node of nodes) cluster.kill(node, { isPowerLost: false })
+  })
+  await until(() => {
+    const { brokers, remoteStoreId } = committedMetadata.image
+    return nodes.every(({ id }) => brokers.get(id)?.isFenced === false) && Boolean(remoteStoreId)
+  })
+  const configs = Object.entries(topicConfigs).map(([key, value]) => ({ name: key, value }))
+  const assignments = [{ partition: 0, replicas: [1, 2] }]
+  const topic = { name, partitions: -1, replicationFactor: -1, assignments, configs }
+  cluster.submit({ type: 'createTopic', topic, topicId, validateOnly: false }, cluster.random)
+  await until(() => replicaOn(1)?.leader !== undefined && replicaOn(2) !== undefined)
+  const node = nodes.find(({ id }) => id === 2)
+  const leader = replicaOn(1)
+  assert(node !== undefined && leader !== undefined)
+  const produceFor = async (durationMs: number) => {
+    for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += produceIntervalMs) {
+      const timestamp = BigInt(Math.floor(clock.now()))
+      const batch = encodeBatch([{ key: null, value: null, headers: [], timestamp }])
+      appendFromCoordinator(leader, batch)
+      await cluster.runUntil(clock.monotonic() + produceIntervalMs, () => false)
+    }
+  }
+  cluster.kill(node, { isPowerLost: false })
+  await until(() => isr()?.length === 1)
+  await produceFor(1_000)
+  await until(() => leader.log.logStartOffset > 0n)
+  for (const { disk } of cluster.disksOf(node))
+    disk.delay = (_, path, isDurable) => (isDurable && path.includes(name) ? durableDelayMs : 0)
+  cluster.start(node)
+  await until(() => replicaOn(2) !== undefined)
+  const follower = replicaOn(2)
+  assert(follower !== undefined)
+  const resets = vi.spyOn(follower.directory, 'truncateFullyAndStartAt')
+  return { leader, follower, resets, isr, produceFor, until }
+}
+
+it('a follower whose resets are slower than local retention rejoins once writes stop', async () => {
+  const { leader, follower, resets, isr, produceFor, until } = await start(200)
+  await produceFor(30_000)
+  expect(resets.mock.calls.length).toBeGreaterThan(10)
+  expect(follower.log.logEndOffset).toBeLessThan(leader.log.logStartOffset)
+  expect([isr(), leader.isUnderReplicated]).toEqual([[1], true])
+  await until(() => isr()?.length === 2)
+})
+
+it('the same follower rejoins under load if retention checks are further apart', async () => {
+  const { leader, resets, isr, produceFor } = await start(15_000)
+  const { logStartOffset } = leader.log
+  await produceFor(30_000)
+  expect(leader.log.logStartOffset).toBeGreaterThan(logStartOffset)
+  expect(resets).toHaveBeenCalledOnce()
+  expect([isr(), leader.isUnderReplicated]).toEqual([[1, 2], false])
+})
