@@ -1,13 +1,15 @@
 import { kafkaErrors } from '@naru/model'
 import { expect, it } from 'vitest'
 import type { Cluster } from '../cluster.ts'
+import { NaruError } from '../errors.ts'
 import { grpcAddresses } from './grpc-address.ts'
 
 const name = 'naru.grpc.advertised.listeners'
 const denial = { errorCode: kafkaErrors.CLUSTER_AUTHORIZATION_FAILED.code, configs: [] }
+const timeout = new NaruError('NARU_TIMEOUT', 'The broker did not respond')
 
 /** A fake cluster whose hosts `broker-1`, `broker-2`, ... advertise the given gRPC listeners. */
-function clusterOf(advertised: readonly (string | typeof denial)[]): Cluster {
+function clusterOf(advertised: readonly (string | typeof denial | NaruError)[]): Cluster {
   const cluster = {
     retry: (attempt: () => unknown) => attempt(),
     metadata: async () => ({ brokers: advertised.map((_, index) => ({ nodeId: index + 1 })) }),
@@ -15,6 +17,7 @@ function clusterOf(advertised: readonly (string | typeof denial)[]): Cluster {
       address: { host: `broker-${nodeId}`, port: 9092 },
       request: async () => {
         const value = advertised[nodeId - 1]
+        if (value instanceof NaruError) throw value
         return { results: [value === denial ? denial : { configs: [{ name, value }] }] }
       },
     }),
@@ -38,4 +41,10 @@ it('names the missing permission if a denial leaves no address', async () => {
     /DESCRIBE_CONFIGS on the cluster.*CLUSTER_AUTHORIZATION_FAILED/,
   )
   expect(await Array.fromAsync(grpcAddresses(clusterOf([denial, 'a:1'])))).toHaveLength(1)
+})
+
+it('reports an outage, and not a missing listener, if no broker responds', async () => {
+  await expect(grpcAddresses(clusterOf([timeout, timeout])).next()).rejects.toBe(timeout)
+  expect(await Array.fromAsync(grpcAddresses(clusterOf([timeout, 'a:1'])))).toHaveLength(1)
+  expect(await Array.fromAsync(grpcAddresses(clusterOf([timeout, ''])))).toEqual([])
 })

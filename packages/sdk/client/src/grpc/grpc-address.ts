@@ -9,8 +9,9 @@ const key = 'naru.grpc.advertised.listeners'
 const denied = kafkaErrors.CLUSTER_AUTHORIZATION_FAILED
 
 /**
- * Yields addresses in node id order, skipping unreachable brokers. Throws
- * CLUSTER_AUTHORIZATION_FAILED if there are none and a broker has denied the request.
+ * Yields addresses in node id order, skipping unreachable brokers. If no broker responds, throws
+ * the error of the last one, because an outage says nothing about their listeners. Throws
+ * CLUSTER_AUTHORIZATION_FAILED if there are no addresses and a broker has denied the request.
  */
 export async function* grpcAddresses(cluster: Cluster): AsyncGenerator<Address> {
   // Retry, since the bootstrap broker may have just failed.
@@ -18,14 +19,17 @@ export async function* grpcAddresses(cluster: Cluster): AsyncGenerator<Address> 
   const ids = brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
   let isDenied = false
   let isFound = false
+  const failures: NaruError[] = []
   for (const nodeId of ids) {
     const address = await addressOf(cluster, nodeId)
-    if (address === 'denied') isDenied = true
+    if (address instanceof NaruError) failures.push(address)
+    else if (address === 'denied') isDenied = true
     else if (address !== undefined) {
       isFound = true
       yield address
     }
   }
+  if (failures.length > 0 && failures.length === ids.length) throw failures.at(-1)
   if (isDenied && !isFound) {
     const message = 'DESCRIBE_CONFIGS on the cluster is required'
     throw brokerError(denied, "find the brokers' gRPC listeners", { message })
@@ -37,11 +41,11 @@ export function noGrpcError(): NaruError {
   return new NaruError('NARU_UNSUPPORTED', text, { reason: 'NO_GRPC' })
 }
 
-/** Returns undefined if the broker is unreachable or has no gRPC listener. */
+/** Returns undefined if the broker has no gRPC listener, and the error if it is unreachable. */
 async function addressOf(
   cluster: Cluster,
   nodeId: number,
-): Promise<Address | 'denied' | undefined> {
+): Promise<Address | NaruError | 'denied' | undefined> {
   try {
     const connection = await cluster.broker(nodeId)
     const response = await connection.request(apis.describeConfigs, {
@@ -60,7 +64,7 @@ async function addressOf(
     const advertised = result?.configs.find(({ name }) => name === key)?.value ?? ''
     return parseAddress(advertised, connection.address.host)
   } catch (error) {
-    if (error instanceof NaruError) return undefined
+    if (error instanceof NaruError) return error
     throw error
   }
 }
