@@ -16,6 +16,7 @@ import { isSameAddress } from './connection/diagnosis.ts'
 import { type CoordinatorType, overdueMs, type Route } from './connection/overdue.ts'
 import { checkErrorCode, NaruError } from './errors.ts'
 import { FailoverWatch, type SecondOpinion } from './failover-watch.ts'
+import { CallLimiter } from './grpc/call-limiter.ts'
 import { nextSweepSize } from './topic-sweep.ts'
 import { mergeMetadata, type TopicView, topicViewOf } from './topic-view.ts'
 
@@ -23,7 +24,10 @@ export type MetadataResponse = ResponseOf<typeof apis.metadata>
 /** Sends a request to a broker of the sender's choice. */
 export type Send = <Q, R>(api: Api<Q, R>, request: Q) => Promise<R>
 
-type Options = ConnectionOptions & { readonly bootstrap: readonly Address[] }
+interface Options extends ConnectionOptions {
+  readonly bootstrap: readonly Address[]
+  readonly retryTimeoutMs: number
+}
 
 /** Key types of FindCoordinator. */
 const keyTypes = { group: 0, transaction: 1 }
@@ -42,6 +46,7 @@ export class ClusterState {
   readonly addresses = new Map<number, Address>()
   readonly topics = new Map<string, { readonly view: TopicView; fetchedAtMs: number }>()
   readonly closing = new AbortController()
+  readonly grpcCalls: CallLimiter
   readonly #options: Options
   /** Connections owned by individual consumers and group members. */
   readonly #dedicated = new Set<ConnectionPool>()
@@ -58,6 +63,11 @@ export class ClusterState {
     const isUnordered = forwardedFor !== undefined
     this.connections = new ConnectionPool({ ...this.#options, isUnordered })
     this.#probes = new ConnectionPool(options)
+    this.grpcCalls = new CallLimiter({
+      clock,
+      maxWaitMs: Math.max(options.retryTimeoutMs, options.requestTimeoutMs),
+      closed: this.closing.signal,
+    })
     this.#selector = new BrokerSelector(clock)
     this.#failovers = new FailoverWatch({
       clock,

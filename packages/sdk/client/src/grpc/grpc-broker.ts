@@ -8,13 +8,21 @@ import { grpcAddresses, noGrpcError } from './grpc-address.ts'
 import type { GrpcCall } from './grpc-client.ts'
 
 /** Fails over to the next broker only if the request was never sent. */
-export async function callAnyBroker<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
+export function callAnyBroker<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
   cluster: Cluster,
+  call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs' | 'signal'>,
+): Promise<ResponseOf<S, M>> {
+  return onAnyBroker(cluster, (address) => callBroker(cluster, address, call))
+}
+
+async function callBroker<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
+  cluster: Cluster,
+  address: Address,
   call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs' | 'signal'>,
 ): Promise<ResponseOf<S, M>> {
   const { callService } = await import('./grpc-client.ts')
   const { clock, security, requestTimeoutMs: timeoutMs, closed: signal } = cluster
-  return onAnyBroker(cluster, (address) =>
+  return cluster.grpcCalls.run(address, () =>
     callService(address, { ...call, clock, security, timeoutMs, signal }),
   )
 }
@@ -59,11 +67,9 @@ export async function callEachBroker<S extends ServiceName, M extends MethodName
   cluster: Cluster,
   call: Omit<GrpcCall<S, M>, 'clock' | 'timeoutMs' | 'signal'>,
 ): Promise<ResponseOf<S, M>[]> {
-  const { callService } = await import('./grpc-client.ts')
-  const { clock, security, requestTimeoutMs: timeoutMs, closed: signal } = cluster
   const calls: Promise<ResponseOf<S, M>>[] = []
   for await (const address of grpcAddresses(cluster)) {
-    const response = callService(address, { ...call, clock, security, timeoutMs, signal })
+    const response = callBroker(cluster, address, call)
     // The response is examined below.
     response.catch(() => {})
     calls.push(response)
