@@ -133,6 +133,7 @@ export class Delivery {
         options.onWritten(error)
         warn('share-state-write-failed', { reason: error.message })
       },
+      onSlow: (timeoutMs) => warn('share-state-write-slow', { timeoutMs: Math.round(timeoutMs) }),
     })
     this.#archiver = new Archiver({
       ...options,

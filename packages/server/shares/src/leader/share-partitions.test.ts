@@ -142,6 +142,17 @@ describe('writes', () => {
     expect((await a.fetch()).acquired).toEqual(['0:0-2#1'])
   })
 
+  it.each([
+    [1.5, ['share-state-write-slow']],
+    [10, []],
+  ])('with locks that last %d writes, logs the warnings %j', async (writes, warnings) => {
+    const { leader, a } = await leaderWith(0, { lockDurationMs: writes * writeMs })
+    await a.fetch()
+    await leader.append(3)
+    for (let i = 0; i < 5; i++) await a.fetch()
+    expect(leader.warnings).toEqual(warnings)
+  })
+
   it('admits no waiting records while the state exceeds its limit', async () => {
     const { leader, a } = await leaderWith(10, { maxRecordLocks: 2, retryBackoffMs: 60_000 })
     leader.store.isOverLimit = true

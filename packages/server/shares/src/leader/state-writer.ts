@@ -21,6 +21,8 @@ export interface StateWriterOptions {
   readonly onCommitted: () => void
   /** Called after each failed write. After a fencing error, the owner must call `close`. */
   readonly onFailure: (error: KafkaError) => void
+  /** Called when a `commit` times out although the latest write has not failed. */
+  readonly onSlow: (timeoutMs: number) => void
   /** Called if a write throws. The owner must call `close`. */
   readonly onException: (error: unknown) => void
 }
@@ -79,7 +81,10 @@ export class StateWriter {
         this.#waiters.delete(complete)
         resolve(error)
       }
-      const timer = this.#options.clock.setTimer(timeoutMs, () => complete(timedOut))
+      const timer = this.#options.clock.setTimer(timeoutMs, () => {
+        if (!this.isFailing) this.#options.onSlow(timeoutMs)
+        complete(timedOut)
+      })
       this.#waiters.add(complete)
       this.schedule()
     })
