@@ -11,6 +11,7 @@ import {
   Temporal,
   type Value,
 } from '@naru/data'
+import { parseFloat32 } from '@naru/data/internal'
 
 const primitives = /^(boolean|int(8|16|32|64)|float(32|64)|string)$/
 const logicalName = /^org\.apache\.kafka\.connect\.data\.(Decimal|Date|Time|Timestamp)$/
@@ -84,7 +85,7 @@ function parse(cell: string, schema: DataSchema): Value | undefined {
       return /^(true|false)$/i.test(text) ? text.toLowerCase() === 'true' : undefined
     case 'float32':
     case 'float64': {
-      const value = schema.type === 'float32' ? Math.fround(Number(text)) : Number(text)
+      const value = schema.type === 'float32' ? parseFloat32(text) : Number(text)
       return isNumber && Number.isFinite(value) ? value : undefined
     }
     case 'decimal':

@@ -1,6 +1,6 @@
 /** For Naru's own packages. Not part of the public API: any release may change it. */
 
-export { getOwn, memoize, setOwn } from '@naru/serdes/internal'
+export { getOwn, memoize, parseFloat32, setOwn, shortestFloat32 } from '@naru/serdes/internal'
 export {
   type Bson,
   type BsonDocument,
@@ -34,7 +34,7 @@ export { fromEnvelopeSchema, toEnvelopeSchema } from './json/envelope-schema.ts'
 export { compileTimePattern, type TimePattern } from './time-patterns/patterns.ts'
 export { type TimeZone, timeZoneOf } from './time-patterns/zones.ts'
 export { displayText } from './values/display.ts'
-export { formatDecimal, formatFloat32, formatFloat64, shortestFloat32 } from './values/numbers.ts'
+export { formatDecimal, formatFloat32, formatFloat64 } from './values/numbers.ts'
 export { civilDateOf, timeCounts } from './values/time.ts'
 export {
   convertTime,

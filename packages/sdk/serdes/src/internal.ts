@@ -9,6 +9,7 @@ export { LoadingCache } from './registry/loading-cache.ts'
 export { hasSchemaIdHeader, schemaIdHeaderName, withPrefix } from './schema-id-header.ts'
 export { subjectName } from './subject-name.ts'
 export { decimalFromBytes, decimalToBytes, maxDigits, toDecimal } from './values/decimal.ts'
+export { parseFloat32, shortestFloat32 } from './values/float32.ts'
 export {
   fromBase64,
   getOwn,

@@ -7,7 +7,12 @@ import {
   simpleHeaderConverter,
   type Value,
 } from '@naru/data'
-import { formatVariableDecimal, isVariableDecimal, timeCounts } from '@naru/data/internal'
+import {
+  formatVariableDecimal,
+  isVariableDecimal,
+  parseFloat32,
+  timeCounts,
+} from '@naru/data/internal'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError } from './plugin.ts'
 import { editFields, type FieldEdit, nullDefaultKey, perSchema, retyped } from './structs.ts'
@@ -73,7 +78,7 @@ export function castValue(schema: DataSchema | null, value: Value, target: Targe
   const number = numberOf(value)
   if (target === 'boolean') return Math.abs(Number(number)) >= 1
   if (target === 'float32' || target === 'float64') {
-    const float = target === 'float32' ? Math.fround(Number(number)) : Number(number)
+    const float = target === 'float32' ? toFloat32(number) : Number(number)
     if (Number.isFinite(float) || (typeof number === 'number' && !Number.isFinite(number))) {
       return float
     }
@@ -90,6 +95,11 @@ function numberOf(value: Value): number | bigint | Decimal {
   return typeof value === 'boolean' ? Number(value) : (value as number | bigint | Decimal)
 }
 
+/** Like Java, rounds a long or a decimal directly, and not through a double. */
+function toFloat32(number: number | bigint | Decimal): number {
+  return typeof number === 'number' ? Math.fround(number) : parseFloat32(number)
+}
+
 function truncate(number: number | bigint | Decimal): bigint {
   if (typeof number === 'bigint') return number
   return BigInt(number instanceof Decimal ? number.trunc().toFixed() : Math.trunc(number))
@@ -99,7 +109,7 @@ function parseText(text: string, target: Exclude<Target, 'string'>): Value {
   if (target === 'boolean') return text.toLowerCase() === 'true'
   if (target === 'float32' || target === 'float64') {
     if (/^[+-]?(NaN|Infinity|(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?)$/.test(text.trim())) {
-      const float = target === 'float32' ? Math.fround(Number(text)) : Number(text)
+      const float = target === 'float32' ? parseFloat32(text) : Number(text)
       if (Number.isFinite(float) || !/\d/.test(text)) return float
     }
   } else if (/^[+-]?\d{1,40}$/.test(text)) {

@@ -1,5 +1,6 @@
 /** Reads the sink's tables back, as text. */
 import { abortable, type TaskContext } from '@naru/connect-api'
+import { parseFloat32 } from '@naru/data/internal'
 import type { CopyColumn, CopyDatabase, SqlValue, Storage } from '@naru/relational'
 import pg from 'pg'
 import { parse as parseArray } from 'postgres-array'
@@ -37,7 +38,7 @@ const storages: readonly (readonly [RegExp, Storage])[] = [
 const decoders = new Map<string, (text: SqlValue) => SqlValue>([
   ['bytea', (text) => Buffer.from(String(text).slice(2), 'hex')],
   ['money', (text) => String(text).replace(/[$,]/g, '')],
-  ['real', (text) => Math.fround(Number(text))],
+  ['real', (text) => parseFloat32(String(text))],
 ])
 
 export async function openCopyDatabase(

@@ -1,5 +1,6 @@
 import { DataError } from '@naru/connect-api'
 import { type DataSchema, Decimal, toUnscaledBytes, type Value } from '@naru/data'
+import { parseFloat32, shortestFloat32 } from '@naru/data/internal'
 import type { CaptureConfig } from './capture-config.ts'
 
 /** A column's schema, and the conversion of the non-null values that the driver delivers. */
@@ -14,10 +15,16 @@ export const primitiveTypes = {
   int16: { schema: { type: 'int16' }, convert: Number },
   int32: { schema: { type: 'int32' }, convert: Number },
   int64: { schema: { type: 'int64' }, convert: BigInt },
-  float32: { schema: { type: 'float32' }, convert: Number },
+  float32: { schema: { type: 'float32' }, convert: floatOf },
   float64: { schema: { type: 'float64' }, convert: Number },
   string: { schema: { type: 'string' }, convert: (text) => text },
 } as const satisfies Record<string, ColumnType>
+
+/** Converters narrow the result, which would turn the double 7.038531e-26 into another float. */
+function floatOf(text: string): number {
+  const [double, float] = [Number(text), parseFloat32(text)]
+  return Math.fround(double) === float ? double : shortestFloat32(float)
+}
 
 /** A string with a semantic type, such as `io.debezium.data.Json`. */
 export function namedString(name: string, convert = (text: string) => text): ColumnType {

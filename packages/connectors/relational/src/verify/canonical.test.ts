@@ -21,6 +21,7 @@ const cases: [string, Storage, ...SqlValue[][]][] = [
   ],
   ['float64', 'float64', [0.1, '0.1'], [0.10000000000000002], [1e21, '1e21'], [0], [-0, '-0']],
   ['float32', 'float32', [0.1, '0.10000000149011612'], [0.10000001], [Number.NaN, 'NaN']],
+  ['float32', 'float32', ['7.038531e-26', Math.fround(7.0385307e-26)], ['7.0385313e-26']],
   ['float32', 'float64', [0.1, '0.10000000149011612'], ['0.1000000001']],
   ['boolean', 'number', [true, 1], [false, 0], [2]],
   ['boolean', 'boolean', [true, 't'], [false, 'f'], [null]],

@@ -1,6 +1,6 @@
 /** Gives equal values the same text, whichever database or record they come from. */
 import { type DataSchema, stringifyJson, type Value } from '@naru/data'
-import { shortestFloat32 } from '@naru/data/internal'
+import { parseFloat32, shortestFloat32 } from '@naru/data/internal'
 import { type SqlType, type SqlValue, sqlType, sqlValue } from '../sink/sql-values.ts'
 
 /** How a column stores and prints its values. `char` ignores trailing spaces. */
@@ -71,7 +71,7 @@ function formatOf(field: SqlType, storage: Storage): (text: string) => string {
     case 'number':
       return kind === 'boolean' ? booleanText : (text) => numberText(text)
     case 'float32':
-      return (text) => floatText(kind === 'float32' ? Math.fround(Number(text)) : Number(text))
+      return (text) => floatText(kind === 'float32' ? parseFloat32(text) : Number(text))
     case 'float64':
       if (kind === 'float64') return doubleText
       return (text) => (kind === 'float32' ? floatText(Number(text)) : numberText(text, '-0'))

@@ -60,6 +60,7 @@ function compileContent(schema: DataSchema, replacesNull: boolean): Reader {
     case 'int64':
       return toInt64
     case 'float32':
+      // Kafka parses a fraction as a BigDecimal, so it does not round to a double first.
       return (json) => nonFinite.get(json) ?? toFloat(json)
     case 'float64':
       return (json) => nonFinite.get(json) ?? toDouble(json)

@@ -1,5 +1,5 @@
 import type { Decimal } from '@naru/serdes'
-import { decimalToBytes, maxDigits, mismatch } from '@naru/serdes/internal'
+import { decimalToBytes, maxDigits, mismatch, shortestFloat32 } from '@naru/serdes/internal'
 
 /**
  * Encodes `decimal * 10^scale` as big-endian two's complement, in as few bytes as possible.
@@ -37,19 +37,7 @@ export function formatFloat64(value: number): string {
   return `${digits}${digits.includes('.') ? '' : '.0'}E${Number(exponent)}`
 }
 
-/** Formats like Java's `Float.toString`. */
+/** Formats like Java's `Float.toString`, with the digits of `shortestFloat32`. */
 export function formatFloat32(value: number): string {
   return formatFloat64(shortestFloat32(value))
-}
-
-/** The double with the fewest digits that rounds to the same float: 0.1 for 0.10000000149. */
-export function shortestFloat32(value: number): number {
-  const float = Math.fround(value)
-  if (float === 0) return float
-  // Up to six digits always survive, and trailing zeros vanish.
-  for (let digits = 6; digits <= 9; digits++) {
-    const candidate = Number(float.toPrecision(digits))
-    if (Math.fround(candidate) === float) return candidate
-  }
-  return float
 }

@@ -11,6 +11,7 @@ import {
   withInferredSchema,
 } from '../index.ts'
 import { displayText, formatFloat32, formatFloat64 } from '../internal.ts'
+import { jsonReader } from '../json/reader.ts'
 import { allTypes, allValues, struct } from '../testing/samples.ts'
 
 describe('values', () => {
@@ -64,5 +65,15 @@ describe('schemasEqual', () => {
     expect(schemasEqual(date(1), date(2))).toBe(false)
     expect(schemasEqual(date(1), optional(date(1)))).toBe(false)
     expect(schemasEqual(date(1), null)).toBe(false)
+  })
+})
+
+describe('a float32 in JSON', () => {
+  it('is rounded only once', () => {
+    expect(jsonReader({ type: 'float32' })(7.038531e-26)).toBe(Math.fround(7.0385307e-26))
+  })
+
+  it('is not written as text that Java reads as its neighbor', () => {
+    expect(formatFloat32(7.0385313e-26)).toBe('7.0385313E-26')
   })
 })

@@ -73,6 +73,13 @@ describe('Avro values', () => {
     expect(codec.fromJson(text)).toEqual(framed(hex))
   })
 
+  it.each(['7.038531E-26', '"7.038531e-26"', '7.03853100000000000001e-26'])(
+    'rounds the JSON %s to a float only once',
+    async (text) => {
+      expect((await avro({ type: 'float' })).fromJson(text)).toEqual(framed('fd43ae15'))
+    },
+  )
+
   it('agrees with plain avsc on the binary and JSON encodings', async () => {
     const codec = await avro(mixed)
     const type = avsc.Type.forSchema(mixed as avsc.Schema, { wrapUnions: true })

@@ -12,7 +12,8 @@ import type { DecimalStyle, Dialect } from '../format.ts'
 import { defaultLimits } from '../limits.ts'
 import { memoize } from '../memoize.ts'
 import { Traversal } from '../traversal.ts'
-import { type Struct, setOwn, shortestFloat, toBytes } from '../values/primitives.ts'
+import { shortestFloat32 } from '../values/float32.ts'
+import { type Struct, setOwn, toBytes } from '../values/primitives.ts'
 import { logicalTypeOf, readsAsText } from './logical-types.ts'
 import { defaultDatum } from './to-datum.ts'
 import { type AvroUnion, branchesOf } from './unions.ts'
@@ -142,7 +143,7 @@ function scalarJson(type: AvroType, datum: unknown): unknown {
   }
   if (typeof datum !== 'number') return datum
   if (!Number.isFinite(datum)) return String(datum)
-  return type.kind === 'float' ? shortestFloat(datum) : datum
+  return type.kind === 'float' ? shortestFloat32(datum) : datum
 }
 
 function scalarValue(writer: AvroType, reader: AvroType, datum: unknown): unknown {

@@ -14,6 +14,7 @@ import { mismatch } from '../errors.ts'
 import type { Dialect as InputDialect } from '../format.ts'
 import { memoize } from '../memoize.ts'
 import type { Traversal } from '../traversal.ts'
+import { parseFloat32 } from '../values/float32.ts'
 import { parseJson } from '../values/json.ts'
 import {
   getOwn,
@@ -165,8 +166,13 @@ function fromDefault(type: AvroType, json: unknown): unknown {
 
 /** Beyond the specification, accepts a number for a decimal and ISO 8601 text for a time. */
 function fromJson(type: AvroType, json: unknown): unknown {
+  if (type.kind === 'float' && typeof json === 'number') {
+    // Any other number stays unrounded, so that `toFloat32` can check its range.
+    const float = parseFloat32(json)
+    return float === Math.fround(json) ? json : float
+  }
   if (typeof json !== 'string') return underlying(type, json)
-  if (isFloating(type)) return `${Number(json)}` === json ? Number(json) : json
+  if (isFloating(type)) return `${Number(json)}` === json ? fromJson(type, Number(json)) : json
   if (!isBinary(type)) return underlying(type, json)
   const bytes = latin1Bytes(json)
   const logicalType = logicalTypeOf(type)

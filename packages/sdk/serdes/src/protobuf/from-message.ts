@@ -8,7 +8,8 @@ import {
 import { mismatch } from '../errors.ts'
 import type { DecimalStyle, Dialect } from '../format.ts'
 import type { Traversal } from '../traversal.ts'
-import { type Struct, setOwn, shortestFloat } from '../values/primitives.ts'
+import { shortestFloat32 } from '../values/float32.ts'
+import { type Struct, setOwn } from '../values/primitives.ts'
 import { anyName, bytesKey, isNested, packedType, typeKey } from './any.ts'
 import { dynamicForms, jsonForms } from './json-forms.ts'
 import { logicalTypes } from './logical-types.ts'
@@ -134,7 +135,7 @@ export class MessagePrinter {
     if (typeof item === 'bigint' || (typeof item === 'number' && !Number.isFinite(item))) {
       return String(item)
     }
-    return type === 'float' ? shortestFloat(item as number) : item
+    return type === 'float' ? shortestFloat32(item as number) : item
   }
 }
 

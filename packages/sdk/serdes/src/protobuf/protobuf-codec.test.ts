@@ -23,6 +23,14 @@ const file = (fields: string) => `
 const proto = (fields: string) => codecOf('PROTOBUF', file(fields))
 
 describe('Protobuf values', () => {
+  it.each(['7.038531e-26', '"7.038531e-26"'])(
+    'reads the JSON float %s through a double, like Java',
+    async (text) => {
+      const codec = await proto('float v = 1;')
+      expect(codec.fromJson(`{"v":${text}}`)).toEqual(codec.encode({ v: 7.0385313e-26 }))
+    },
+  )
+
   it.each([
     ['int64', -(2n ** 63n), '"-9223372036854775808"'],
     ['repeated fixed64', [2n ** 64n - 1n], '["18446744073709551615"]'],

@@ -115,9 +115,13 @@ export class MessageBuilder {
   }
 
   #item({ type }: MessageField, input: unknown): unknown {
-    if (typeof type === 'string')
-      return toScalar(type, this.#isJson ? fromJson(type, input) : input)
-    return type.kind === 'message' ? this.build(type, input) : toEnum(type, input)
+    if (typeof type !== 'string') {
+      return type.kind === 'message' ? this.build(type, input) : toEnum(type, input)
+    }
+    if (!this.#isJson) return toScalar(type, input)
+    const value = fromJson(type, input)
+    // Java's JsonFormat reads a float through a double, although that rounds twice.
+    return toScalar(type, type === 'float' ? toFloat64(value) : value)
   }
 }
 

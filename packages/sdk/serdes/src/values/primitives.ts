@@ -1,6 +1,7 @@
 /** Validates input values. Each function throws unless the conversion is exact. */
 import { mismatch } from '../errors.ts'
-import { Decimal } from './decimal.ts'
+import { Decimal, type Numeric } from './decimal.ts'
+import { parseFloat32 } from './float32.ts'
 
 export type Struct = Record<string, unknown>
 
@@ -34,10 +35,11 @@ export function toDouble(value: unknown): number {
   throw mismatch('a number', value)
 }
 
-/** Rounds like `toDouble`, but never to infinity. */
+/** Rounds a number of parsed JSON to the float nearest to its text, but never to infinity. */
 export function toFloat(value: unknown): number {
   const number = toDouble(value)
-  if (Number.isFinite(Math.fround(number)) === Number.isFinite(number)) return Math.fround(number)
+  const float = parseFloat32(value as Numeric)
+  if (Number.isFinite(float) === Number.isFinite(number)) return float
   throw mismatch('a number in the range of a float', value)
 }
 
@@ -59,28 +61,9 @@ export function toFloat64(value: unknown): number {
 /** Converts the input of a `float` field. It is rounded, but neither to zero nor to infinity. */
 export function toFloat32(value: unknown): number {
   const number = toFloat64(value)
-  if (toFloat(number) !== 0 || number === 0) return Math.fround(number)
+  const float = typeof value === 'number' ? Math.fround(value) : parseFloat32(value as Numeric)
+  if (float === 0 ? number === 0 : Number.isFinite(float) === Number.isFinite(number)) return float
   throw mismatch('a number in the range of a float', value)
-}
-
-/** The number with the fewest digits that rounds to a finite float, such as 0.1. */
-export function shortestFloat(float: number): number {
-  for (let digits = 1; digits <= 9 && float !== 0; digits++) {
-    const rounded = Number(float.toPrecision(digits))
-    if (Math.fround(rounded) === float && !isFalseTie(rounded, float)) return rounded
-  }
-  return float
-}
-
-/**
- * Whether a decimal of up to nine digits is halfway between `float` and its neighbor only because
- * it was rounded to a double. Java parses a float without that step, and may then get the neighbor,
- * as it does for 7.038531e-26.
- */
-function isFalseTie(decimal: number, float: number): boolean {
-  const neighbor = 2 * decimal - float
-  if (neighbor === float || Math.fround(neighbor) !== neighbor) return false
-  return !/\.\d{8}0+e/.test(decimal.toExponential(100))
 }
 
 export function toBoolean(value: unknown): boolean {
