@@ -35,9 +35,9 @@ describe('parseFloat32', () => {
     },
   )
 
-  it('rounds to the nearer float around a midpoint, and to the even one on it', () => {
+  it('rounds to the nearer float around a midpoint, and to the even one on it', async () => {
     const bits = fc.oneof(finiteBits, fc.constantFrom(0, 1, 0x7fffff, 0x3f7fffff, 0x7f7fffff))
-    fc.assert(
+    await fc.assert(
       fc.property(bits, fc.constantFrom(-1n, 0n, 1n), fc.boolean(), (low, offset, isNegative) => {
         const midpoint = (unitsOf(low) + unitsOf(low + 1)) * 5n ** 150n
         const expected = floatOf(low + (offset === 0n ? low % 2 : Number(offset > 0n)))
@@ -67,8 +67,8 @@ describe('shortestFloat32', () => {
     expect(shortestFloat32(floatOf(bits))).toBe(expected)
   })
 
-  it('identifies the float both as text and as a double', () => {
-    fc.assert(
+  it('identifies the float both as text and as a double', async () => {
+    await fc.assert(
       fc.property(finiteBits.map(floatOf), (float) => {
         expect(parseFloat32(String(shortestFloat32(float)))).toBe(float)
         expect(Math.fround(shortestFloat32(float))).toBe(float)
