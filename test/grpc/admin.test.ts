@@ -564,3 +564,24 @@ describe('BrokerService', () => {
     }
   })
 })
+
+describe('the admin client', () => {
+  it('completes thousands of concurrent calls', async () => {
+    const calls = Array.from({ length: 2000 }, (_, index) =>
+      kafka.admin.partitions.explain({ topic: 'orders', partition: index % 3 }),
+    )
+    const failures = (await Promise.allSettled(calls)).filter(({ status }) => status === 'rejected')
+    expect(failures).toEqual([])
+  })
+
+  it('returns no partial progress if it is closed during the calls', async () => {
+    await using client = await connect(cluster.bootstrap)
+    const partitionCount = async () =>
+      (await client.admin.partitions.progress()).filter(({ topic }) => topic === 'orders').length
+    await eventually('all leaders', async () => (await partitionCount()) === 3 || undefined)
+    const calls = Array.from({ length: 300 }, () => partitionCount().catch(({ code }) => code))
+    await Promise.race(calls)
+    await client.close()
+    expect([3, 'NARU_CLOSED']).toEqual(expect.arrayContaining(await Promise.all(calls)))
+  })
+})

@@ -16,7 +16,6 @@ import { isSameAddress } from './connection/diagnosis.ts'
 import { type CoordinatorType, overdueMs, type Route } from './connection/overdue.ts'
 import { checkErrorCode, NaruError } from './errors.ts'
 import { FailoverWatch, type SecondOpinion } from './failover-watch.ts'
-import { CallLimiter } from './grpc/call-limiter.ts'
 import { nextSweepSize } from './topic-sweep.ts'
 import { mergeMetadata, type TopicView, topicViewOf } from './topic-view.ts'
 
@@ -24,10 +23,7 @@ export type MetadataResponse = ResponseOf<typeof apis.metadata>
 /** Sends a request to a broker of the sender's choice. */
 export type Send = <Q, R>(api: Api<Q, R>, request: Q) => Promise<R>
 
-interface Options extends ConnectionOptions {
-  readonly bootstrap: readonly Address[]
-  readonly retryTimeoutMs: number
-}
+type Options = ConnectionOptions & { readonly bootstrap: readonly Address[] }
 
 /** Key types of FindCoordinator. */
 const keyTypes = { group: 0, transaction: 1 }
@@ -46,7 +42,6 @@ export class ClusterState {
   readonly addresses = new Map<number, Address>()
   readonly topics = new Map<string, { readonly view: TopicView; fetchedAtMs: number }>()
   readonly closing = new AbortController()
-  readonly grpcCalls: CallLimiter
   readonly #options: Options
   /** Connections owned by individual consumers and group members. */
   readonly #dedicated = new Set<ConnectionPool>()
@@ -63,11 +58,6 @@ export class ClusterState {
     const isUnordered = forwardedFor !== undefined
     this.connections = new ConnectionPool({ ...this.#options, isUnordered })
     this.#probes = new ConnectionPool(options)
-    this.grpcCalls = new CallLimiter({
-      clock,
-      maxWaitMs: Math.max(options.retryTimeoutMs, options.requestTimeoutMs),
-      closed: this.closing.signal,
-    })
     this.#selector = new BrokerSelector(clock)
     this.#failovers = new FailoverWatch({
       clock,

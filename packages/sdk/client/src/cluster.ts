@@ -126,10 +126,6 @@ export class Cluster {
     return this.#state.closing.signal
   }
 
-  get grpcCalls(): ClusterState['grpcCalls'] {
-    return this.#state.grpcCalls
-  }
-
   /** Whether retries have been stopped, by `close` or by the signal of this view. */
   get isAborted(): boolean {
     return this.closed.aborted || this.#scope.signal?.aborted === true

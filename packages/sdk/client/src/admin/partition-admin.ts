@@ -194,8 +194,8 @@ export class PartitionAdmin {
 
   /**
    * Describes the replicas of a partition, with its last election and ISR change. The Kafka
-   * protocol has no such request, so this rejects with NARU_UNSUPPORTED unless a Naru broker with a
-   * gRPC listener is reachable.
+   * protocol has no such request, so this rejects with NARU_UNSUPPORTED if none of the brokers that
+   * respond is a Naru broker with a gRPC listener.
    */
   async explain(selection: TopicPartition): Promise<PartitionExplanation> {
     checkArguments('explain', arguments, { selection: isPartition })
@@ -210,8 +210,8 @@ export class PartitionAdmin {
   }
 
   /**
-   * Returns each leader's replication progress, in no particular order. Partitions of unreachable
-   * brokers are omitted. Like `explain`, it requires gRPC.
+   * Returns each leader's replication progress, in no particular order. The partitions of brokers
+   * that do not respond in time are omitted. Like `explain`, it requires gRPC.
    */
   async progress(): Promise<PartitionProgress[]> {
     checkArguments('progress', arguments)

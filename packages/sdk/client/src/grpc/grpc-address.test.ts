@@ -1,7 +1,7 @@
 import { kafkaErrors } from '@naru/model'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import type { Cluster } from '../cluster.ts'
-import { NaruError } from '../errors.ts'
+import { closedError, NaruError } from '../errors.ts'
 import { grpcAddresses } from './grpc-address.ts'
 
 const name = 'naru.grpc.advertised.listeners'
@@ -47,4 +47,18 @@ it('reports an outage, and not a missing listener, if no broker responds', async
   await expect(grpcAddresses(clusterOf([timeout, timeout])).next()).rejects.toBe(timeout)
   expect(await Array.fromAsync(grpcAddresses(clusterOf([timeout, 'a:1'])))).toHaveLength(1)
   expect(await Array.fromAsync(grpcAddresses(clusterOf([timeout, ''])))).toEqual([])
+})
+
+it('does not skip a broker because the client has been closed', async () => {
+  const addresses = Array.fromAsync(grpcAddresses(clusterOf(['a:1', closedError('client')])))
+  await expect(addresses).rejects.toMatchObject({ code: 'NARU_CLOSED' })
+})
+
+it('asks a broker once for concurrent callers, and again for a later one', async () => {
+  const cluster = clusterOf(['a:1'])
+  const broker = vi.spyOn(cluster, 'broker')
+  await Promise.all(Array.from({ length: 100 }, () => grpcAddresses(cluster).next()))
+  expect(broker).toHaveBeenCalledTimes(1)
+  await grpcAddresses(cluster).next()
+  expect(broker).toHaveBeenCalledTimes(2)
 })

@@ -8,6 +8,12 @@ import { brokerError, NaruError } from '../errors.ts'
 const key = 'naru.grpc.advertised.listeners'
 const denied = kafkaErrors.CLUSTER_AUTHORIZATION_FAILED
 
+/** An error if the broker is unreachable, and undefined if it has no gRPC listener. */
+type Lookup = Address | NaruError | 'denied' | undefined
+
+/** By node id. */
+const runningLookups = new WeakMap<Cluster, Map<number, Promise<Lookup>>>()
+
 /**
  * Yields addresses in node id order, skipping unreachable brokers. If no broker responds, throws
  * the error of the last one, because an outage says nothing about their listeners. Throws
@@ -41,11 +47,17 @@ export function noGrpcError(): NaruError {
   return new NaruError('NARU_UNSUPPORTED', text, { reason: 'NO_GRPC' })
 }
 
-/** Returns undefined if the broker has no gRPC listener, and the error if it is unreachable. */
-async function addressOf(
-  cluster: Cluster,
-  nodeId: number,
-): Promise<Address | NaruError | 'denied' | undefined> {
+/** Concurrent callers share a request. Thousands of requests would queue up until they time out. */
+function addressOf(cluster: Cluster, nodeId: number): Promise<Lookup> {
+  const lookups = runningLookups.get(cluster) ?? new Map<number, Promise<Lookup>>()
+  runningLookups.set(cluster, lookups)
+  const lookup =
+    lookups.get(nodeId) ?? lookUp(cluster, nodeId).finally(() => lookups.delete(nodeId))
+  lookups.set(nodeId, lookup)
+  return lookup
+}
+
+async function lookUp(cluster: Cluster, nodeId: number): Promise<Lookup> {
   try {
     const connection = await cluster.broker(nodeId)
     const response = await connection.request(apis.describeConfigs, {
@@ -64,7 +76,7 @@ async function addressOf(
     const advertised = result?.configs.find(({ name }) => name === key)?.value ?? ''
     return parseAddress(advertised, connection.address.host)
   } catch (error) {
-    if (error instanceof NaruError) return error
+    if (error instanceof NaruError && error.code !== 'NARU_CLOSED') return error
     throw error
   }
 }

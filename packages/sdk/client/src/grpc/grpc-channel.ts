@@ -5,25 +5,31 @@ import { verificationOptions } from '@naru/platform/tls'
 import { formatAddress } from '../connection/diagnosis.ts'
 import type { Security } from '../security/security.ts'
 
-/** Creates a client with a connection of its own, and the metadata that authenticates its calls. */
+/** The metadata that authenticates a call. */
+export async function callMetadata(security: Security | undefined): Promise<Metadata> {
+  const metadata = new Metadata()
+  const authorization = await security?.authorization()
+  if (authorization !== undefined) metadata.set('authorization', authorization)
+  return metadata
+}
+
+/** Creates a client with a connection of its own. */
 export async function openChannel(
   address: Address,
   security: Security | undefined,
   options: ChannelOptions = {},
-): Promise<{ client: Client; metadata: Metadata }> {
-  const metadata = new Metadata()
-  const authorization = await security?.authorization()
-  if (authorization !== undefined) metadata.set('authorization', authorization)
+): Promise<Client> {
   const tls = await security?.tls()
   const channelCredentials = tls
     ? credentials.createFromSecureContext(tls.context, verificationOptions(address.host, tls))
     : credentials.createInsecure()
-  const client = new Client(formatAddress(address), channelCredentials, {
+  return new Client(formatAddress(address), channelCredentials, {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
+    // The lookup of a TXT record would keep the process alive after the channel has been closed.
+    'grpc.service_config_disable_resolution': 1,
     // grpc-js would send the address as the server name, which RFC 6066 §3 forbids.
     ...(tls && isIP(address.host) !== 0 && { 'grpc.ssl_target_name_override': 'naru' }),
     ...options,
   })
-  return { client, metadata }
 }

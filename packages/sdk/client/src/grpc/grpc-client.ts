@@ -1,4 +1,4 @@
-import { type ServiceError, status } from '@grpc/grpc-js'
+import { type Client, type Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import type { Address, Clock } from '@naru/base'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import {
@@ -13,7 +13,8 @@ import { formatAddress } from '../connection/diagnosis.ts'
 import { brokerError, closedError, NaruError } from '../errors.ts'
 import type { Security } from '../security/security.ts'
 import { errorReason } from './error-reason.ts'
-import { openChannel } from './grpc-channel.ts'
+import { callMetadata, openChannel } from './grpc-channel.ts'
+import { SharedChannels } from './shared-channels.ts'
 
 export interface GrpcCall<S extends ServiceName, M extends keyof Services[S]> {
   readonly service: S
@@ -33,13 +34,32 @@ interface WatchOptions {
   readonly onOpen: () => void
 }
 
-/** Makes a unary call on a new connection. Maps gRPC errors to `NaruError`. */
+/** The channels of each client, by the signal that aborts when it is closed. */
+const clientChannels = new WeakMap<AbortSignal, SharedChannels<Client>>()
+
+/**
+ * Makes a unary call, and maps gRPC errors to `NaruError`. Calls with the same `signal` share their
+ * connections, so they must have the same `security`.
+ */
 export async function callService<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
   address: Address,
   call: GrpcCall<S, M>,
 ): Promise<ResponseOf<S, M>> {
+  const channels = clientChannels.get(call.signal) ?? new SharedChannels()
+  clientChannels.set(call.signal, channels)
+  const metadata = await callMetadata(call.security)
+  return channels.use(
+    address,
+    () => openChannel(address, call.security),
+    (client) => callUnary({ client, metadata, address }, call),
+  )
+}
+
+async function callUnary<S extends ServiceName, M extends MethodName<S, 'Unary'>>(
+  { client, metadata, address }: { client: Client; metadata: Metadata; address: Address },
+  call: GrpcCall<S, M>,
+): Promise<ResponseOf<S, M>> {
   const { path, requestSerialize, responseDeserialize } = loadService(call.service)[call.method]
-  const { client, metadata } = await openChannel(address, call.security)
   const options = { deadline: call.clock.now() + call.timeoutMs }
   let cancel = () => {}
   try {
@@ -66,7 +86,6 @@ export async function callService<S extends ServiceName, M extends MethodName<S,
     })
   } finally {
     call.signal.removeEventListener('abort', cancel)
-    client.close()
   }
 }
 
@@ -80,7 +99,8 @@ export async function* watchService<
 >(address: Address, call: GrpcCall<S, M> & WatchOptions): AsyncGenerator<ResponseOf<S, M>> {
   const { clock, timeoutMs, signal, onOpen } = call
   const { path, requestSerialize, responseDeserialize } = loadService(call.service)[call.method]
-  const { client, metadata } = await openChannel(address, call.security, {
+  const metadata = await callMetadata(call.security)
+  const client = await openChannel(address, call.security, {
     'grpc.keepalive_time_ms': timeoutMs,
     'grpc.keepalive_timeout_ms': timeoutMs,
   })

@@ -8,7 +8,7 @@ import { loadService } from '@naru/proto'
 import { formatAddress } from '../connection/diagnosis.ts'
 import { NaruError } from '../errors.ts'
 import type { Security } from '../security/security.ts'
-import { openChannel } from './grpc-channel.ts'
+import { callMetadata, openChannel } from './grpc-channel.ts'
 
 const windowBytes = 4 << 20
 /** How long a broker has to end a call that the client has ended. */
@@ -21,7 +21,8 @@ export async function connectOverGrpc(
 ): Promise<ByteSocket> {
   const { path, requestSerialize, responseDeserialize } =
     loadService('naru.v1.KafkaService').Connect
-  const { client, metadata } = await openChannel(address, security, {
+  const metadata = await callMetadata(security)
+  const client = await openChannel(address, security, {
     'grpc-node.flow_control_window': windowBytes,
   })
   const call = client.makeBidiStreamRequest(
