@@ -1,9 +1,9 @@
-// Local retention does not wait for a follower that resets its log (D16). These tests show when
+// Retention does not wait for a follower that resets its log (D16). These tests show when
 // that keeps a follower out of the ISR, as docs/reference/TIERED-STORAGE.md describes.
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { encodeBatch } from '@naru/records'
 import { appendFromCoordinator } from '@naru/replicas'
-import { assert, expect, it, onTestFinished, vi } from 'vitest'
+import { assert, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { healthyDisk } from '../cluster/cluster-options.ts'
 import { fixedTopic } from '../replication/fixed-topic.ts'
 import { ReplicationCluster } from '../replication/replication-cluster.ts'
@@ -13,19 +13,20 @@ import {
 } from '../replication/replication-options.ts'
 
 const { name, topicId } = fixedTopic
-const topicConfigs = {
-  'remote.storage.enable': 'true',
-  'local.retention.ms': '1',
-  'segment.ms': '500',
-  'naru.remote.upload.interval.ms': '100',
-  'min.insync.replicas': '1',
+const retentionConfigs = {
+  tiered: {
+    'remote.storage.enable': 'true',
+    'local.retention.ms': '1',
+    'naru.remote.upload.interval.ms': '100',
+  },
+  local: { 'retention.ms': '1' },
 }
 /** A reset has several durable operations, so it takes about two seconds. */
 const durableDelayMs = 300
 const produceIntervalMs = 100
 
 /** Broker 1 leads. Broker 2 returns with a slow disk, behind the leader's local log start. */
-async function start(checkIntervalMs: number) {
+async function start(storage: keyof typeof retentionConfigs, checkIntervalMs: number) {
   const cluster = new ReplicationCluster(1, {
     cluster: (random: SeededRandom) => ({
       ...randomFailoverOptions(random),
@@ -65,6 +66,11 @@ async function start(checkIntervalMs: number) {
     const { brokers, remoteStoreId } = committedMetadata.image
     return nodes.every(({ id }) => brokers.get(id)?.isFenced === false) && Boolean(remoteStoreId)
   })
+  const topicConfigs = {
+    ...retentionConfigs[storage],
+    'segment.ms': '500',
+    'min.insync.replicas': '1',
+  }
   const configs = Object.entries(topicConfigs).map(([key, value]) => ({ name: key, value }))
   const assignments = [{ partition: 0, replicas: [1, 2] }]
   const topic = { name, partitions: -1, replicationFactor: -1, assignments, configs }
@@ -95,20 +101,22 @@ async function start(checkIntervalMs: number) {
   return { leader, follower, resets, isr, produceFor, until }
 }
 
-it('a follower whose resets are slower than local retention rejoins once writes stop', async () => {
-  const { leader, follower, resets, isr, produceFor, until } = await start(200)
-  await produceFor(30_000)
-  expect(resets.mock.calls.length).toBeGreaterThan(10)
-  expect(follower.log.logEndOffset).toBeLessThan(leader.log.logStartOffset)
-  expect([isr(), leader.isUnderReplicated]).toEqual([[1], true])
-  await until(() => isr()?.length === 2)
-})
+describe.each(['tiered', 'local'] as const)('a slow follower of a %s topic', (storage) => {
+  it('rejoins only once writes stop if its resets are slower than retention', async () => {
+    const { leader, follower, resets, isr, produceFor, until } = await start(storage, 200)
+    await produceFor(30_000)
+    expect(resets.mock.calls.length).toBeGreaterThan(10)
+    expect(follower.log.logEndOffset).toBeLessThan(leader.log.logStartOffset)
+    expect([isr(), leader.isUnderReplicated]).toEqual([[1], true])
+    await until(() => isr()?.length === 2)
+  })
 
-it('the same follower rejoins under load if retention checks are further apart', async () => {
-  const { leader, resets, isr, produceFor } = await start(15_000)
-  const { logStartOffset } = leader.log
-  await produceFor(30_000)
-  expect(leader.log.logStartOffset).toBeGreaterThan(logStartOffset)
-  expect(resets).toHaveBeenCalledOnce()
-  expect([isr(), leader.isUnderReplicated]).toEqual([[1, 2], false])
+  it('rejoins under load if retention checks are further apart', async () => {
+    const { leader, resets, isr, produceFor } = await start(storage, 15_000)
+    const { logStartOffset } = leader.log
+    await produceFor(30_000)
+    expect(leader.log.logStartOffset).toBeGreaterThan(logStartOffset)
+    expect(resets).toHaveBeenCalledOnce()
+    expect([isr(), leader.isUnderReplicated]).toEqual([[1, 2], false])
+  })
 })
