@@ -461,7 +461,13 @@ describe('PostgresSink', () => {
     expect(await select('replica')).toEqual(await select('t'))
     await db.sql('ALTER TABLE t ADD u uuid DEFAULT gen_random_uuid()')
     await db.sql('UPDATE t SET b = 1 WHERE id = 2')
-    await sink.put(await source.read(4))
+    // The reload starts over if the source reads the catalog meanwhile, so its length varies.
+    for (let isLoaded = false; !isLoaded;) {
+      const records = await source.read(1)
+      await sink.put(records)
+      const { reloaded = 0, loaded } = tableVersionOf(records.at(-1)?.headers) ?? {}
+      isLoaded = reloaded > 0 && loaded === reloaded
+    }
     await sink.commit()
     expect(await select('replica')).toEqual(await select('t'))
     expect(warnings).toEqual([])
