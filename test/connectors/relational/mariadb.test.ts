@@ -140,5 +140,20 @@ it('stops at a system-versioned table, whose log has its history too', async () 
   await expect(readSnapshot(db.source())).rejects.toThrow('SYSTEM VERSIONED')
 })
 
+it.each([
+  ['SELECT * FROM $t ORDER BY n', ['r3', 'r1', 'r2']],
+  ['SELECT * FROM $t ORDER BY n -- no limit', ['r3', 'r1', 'r2']],
+  ['SELECT * FROM $t ORDER BY n LIMIT 2;', ['r3', 'r1']],
+  ['WITH a AS (SELECT * FROM $t LIMIT 9) SELECT * FROM a ORDER BY n', ['r3', 'r1', 'r2']],
+])('takes a snapshot in the order of the override %s', async (statement, expected) => {
+  await using db = await createDatabase()
+  await db.sql(
+    'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 2), (2, 3), (3, 1)',
+  )
+  const [key, name] = ['snapshot.select.statement.overrides', `${db.dialect.namespace}.t`]
+  const source = db.source({ [key]: name, [`${key}.${name}`]: statement.replace('$t', name) })
+  expect(summarize(await readSnapshot(source))).toEqual(expected)
+})
+
 snapshotScenarios(createDatabase)
 describe('with foreign keys', () => cascadeScenarios(createDatabase))

@@ -47,7 +47,7 @@ async function describeTables(
     const description = await catalog.describe(name)
     const { columns } = description
     const source = eventSource(config, name, Math.floor(clock.now()), position)
-    const override = overrideOf(config, `${name.db}.${name.name}`)
+    const override = await orderedOverride(context, reader, `${name.db}.${name.name}`)
     const available = override === undefined ? undefined : await columnsOf(reader, override)
     const selected = columns.filter((column) => available?.has(column.name.toLowerCase()) ?? true)
     const select = selectAll(override ?? quoteTable(name), selected)
@@ -72,6 +72,25 @@ async function describeTables(
     names.map(({ db, name }) => `${db}.${name}`),
   )
   return { tables, schemaChanges }
+}
+
+/**
+ * Returns a table's override as a FROM item that keeps the order of its rows. MariaDB ignores the
+ * ORDER BY of a subquery that has no LIMIT, so such a query gets the largest one. Other queries do
+ * not, because a LIMIT makes the server copy their rows to a temporary table.
+ */
+async function orderedOverride({ config }: SourceContext, reader: Session, table: string) {
+  const override = overrideOf(config, table)
+  if (!reader.isMariaDb || !/\border\b/i.test(override ?? '')) return override
+  const limited = overrideOf(config, table, `LIMIT ${2n ** 64n - 1n}`)
+  return reader.query(`SELECT 1 FROM ${limited} LIMIT 0`).then(
+    () => limited,
+    (error) => {
+      // The query has a LIMIT of its own.
+      if (error.code === 'ER_PARSE_ERROR') return override
+      throw error
+    },
+  )
 }
 
 async function columnsOf({ connection }: Session, from: string): Promise<Set<string>> {

@@ -4,12 +4,12 @@ import type { Row } from './captured-table.ts'
 
 const key = 'snapshot.select.statement.overrides'
 
-/** Returns a FROM item with the rows of a table's override, if it has one. */
-export function overrideOf(config: CaptureConfig, table: string): string | undefined {
+/** Returns a FROM item with the rows of a table's override, if it has one. `clause` ends its query. */
+export function overrideOf(config: CaptureConfig, table: string, clause = ''): string | undefined {
   const listed = config[key].find((name) => unquoted(name) === table)
   const statement = listed === undefined ? undefined : overrideStatement(config, listed)
   // The line break ends a trailing comment.
-  return statement && `(${statement.replace(/;\s*$/, '')}\n) AS naru_override`
+  return statement && `(${statement.replace(/;\s*$/, '')}\n${clause}) AS naru_override`
 }
 
 export function reportUnusedOverrides({ config, logger }: CaptureContext, tables: string[]): void {
