@@ -47,11 +47,16 @@ await runExample(async () => {
   const changes = await countChanges(db)
   step(`the shop committed ${changes} changes, and rolled back ${soldOut} orders`)
 
-  await waitFor('billing', () => billing.handled >= changes)
+  const caughtUp = (name: string, service: { handled: number }) =>
+    waitFor(
+      () => `${name}, which has handled ${service.handled} of ${changes} events`,
+      () => service.handled >= changes,
+    )
+  await caughtUp('billing', billing)
   step('billing is up to date; starting the notification service from the first event')
   const notifications = new Notifications()
   void notifications.run(client)
-  await waitFor('notifications', () => notifications.handled >= changes)
+  await caughtUp('notifications', notifications)
   step('notifications are up to date\n')
 
   await verifyConsumers(db, billing, notifications)

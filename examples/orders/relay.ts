@@ -11,6 +11,10 @@ export function outboxRelay(databaseUrl: string): ConnectorConfig {
     'slot.name': `outbox_${process.pid}`,
     'publication.autocreate.mode': 'filtered',
     'table.include.list': 'public.outbox',
+    // Rows that precede the connector come from a snapshot, and a table is not stored in the order
+    // of its inserts. The shop locks an order before it draws the event's id, so ids have that order.
+    'snapshot.select.statement.overrides': 'public.outbox',
+    'snapshot.select.statement.overrides.public.outbox': 'SELECT * FROM outbox ORDER BY id',
     'topic.prefix': 'shop',
     'exactly.once.support': 'required',
     transforms: 'outbox',

@@ -1,7 +1,13 @@
 // Each use case succeeds, fails if its data is corrupted on the way, and cleans up after Ctrl-C.
 import { join } from 'node:path'
+import { connect } from '@naru/client'
+import { startCluster } from '@naru/testing'
 import pg from 'pg'
 import { beforeAll, describe, expect, it } from 'vitest'
+import { Notifications } from '../../examples/orders/consumers.ts'
+import { ordersTopic, outboxRelay } from '../../examples/orders/relay.ts'
+import { createShop, placeOrder, setStatus } from '../../examples/orders/shop.ts'
+import { createConnector } from '../../examples/support/connect.ts'
 import { installPostgres, startPostgres } from '../connectors/servers/postgres.ts'
 import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
@@ -78,4 +84,28 @@ it('orders succeeds on an existing PostgreSQL server, and leaves it as it was', 
     UNION SELECT datname FROM pg_database WHERE datname LIKE 'naru%'`)
   await db.end()
   expect(rows).toEqual([])
+})
+
+it('orders relays the events that precede its connector in sequence', { timeout }, async () => {
+  await using server = await startPostgres()
+  const { user, password, host, port } = server.connection
+  const url = `postgresql://${user}:${password}@${host}:${port}/postgres`
+  await using stack = new AsyncDisposableStack()
+  const db = stack.adopt(new pg.Pool({ connectionString: url }), (pool) => pool.end())
+  await createShop(db, [], 0)
+  await db.query('INSERT INTO flights VALUES (1, 100, 1)')
+  await placeOrder(db, 'ada', 1)
+  await setStatus(db, 1, 'paid')
+  // Stores the first event behind the second, as concurrent inserts sometimes do.
+  await db.query('UPDATE outbox SET payload = payload WHERE id = 1')
+
+  const cluster = stack.use(await startCluster())
+  const worker = await cluster.startService('connect', { 'exactly.once.source.support': 'enabled' })
+  const client = stack.use(await connect(cluster.bootstrap))
+  await client.admin.createTopic(ordersTopic)
+  await createConnector(worker.url, 'outbox-relay', outboxRelay(url))
+  const notifications = new Notifications()
+  void notifications.run(client)
+  await expect.poll(() => notifications.sent.get(1), { timeout }).toContain('paid')
+  expect(notifications.sent.get(1)).toEqual(['placed', 'paid'])
 })
