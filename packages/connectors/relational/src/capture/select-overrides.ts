@@ -4,7 +4,10 @@ import type { Row } from './captured-table.ts'
 
 const key = 'snapshot.select.statement.overrides'
 
-/** Returns a FROM item with the rows of a table's override, if it has one. `clause` ends its query. */
+/**
+ * Returns a FROM item with the rows of a table's override, if it has one. `clause` is appended to
+ * the override's query.
+ */
 export function overrideOf(config: CaptureConfig, table: string, clause = ''): string | undefined {
   const listed = config[key].find((name) => unquoted(name) === table)
   const statement = listed === undefined ? undefined : overrideStatement(config, listed)
