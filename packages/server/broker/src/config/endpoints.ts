@@ -111,7 +111,7 @@ function parseListeners({ text, where }: SourcedSetting): Endpoint[] {
 }
 
 function parseEndpoint(entry: string, where: string): Endpoint {
-  const match = /^([A-Za-z0-9_-]+):\/\/(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(entry)
+  const match = /^([A-Za-z0-9_-]+):\/\/(?:\[([^\]\s]*)\]|([^:\s]*)):(\d{1,5})$/.exec(entry)
   const port = Number(match?.[4])
   if (match === null || port > 65_535) {
     const message = `Cannot parse listener ${entry}`
