@@ -26,8 +26,9 @@ const addressPattern = /^(?:\[([^\]\s]+)\]|([^:\s@/[\]]*)):(\d{1,5})$/
 export function parseAddresses(setting: SourcedSetting): Address[] {
   return listOf(setting.text).map((entry) => {
     const address = parseAddress(entry)
-    if (address !== undefined && isRoutable(address)) return address
-    throw parseError(setting, entry, 'host:port')
+    if (address === undefined) throw parseError(setting, entry, 'host:port')
+    requireRoutable(setting, entry, address)
+    return address
   })
 }
 
@@ -37,9 +38,10 @@ export function parseNodeAddresses(setting: SourcedSetting): NodeAddress[] {
     const match = /^(\d{1,10})@(.+)$/.exec(entry)
     const address = parseAddress(match?.[2] ?? '')
     const nodeId = Number(match?.[1])
-    if (address === undefined || !isRoutable(address) || nodeId > 2 ** 31 - 1) {
+    if (address === undefined || nodeId > 2 ** 31 - 1) {
       throw parseError(setting, entry, 'id@host:port')
     }
+    requireRoutable(setting, entry, address)
     return { nodeId, ...address }
   })
   rejectDuplicates(
@@ -96,8 +98,10 @@ function parseAddress(text: string): Address | undefined {
   return { host: match[1] ?? match[2] ?? '', port }
 }
 
-function isRoutable({ host, port }: Address): boolean {
-  return !isWildcardHost(host) && port > 0
+function requireRoutable(setting: SourcedSetting, entry: string, { host, port }: Address): void {
+  if (!isWildcardHost(host) && port > 0) return
+  const hint = 'Name the host and the port at which other nodes reach that node'
+  throw invalidSetting(setting, `${setting.name} must list routable addresses, got ${entry}`, hint)
 }
 
 function rejectDuplicates(setting: SourcedSetting, texts: readonly string[]): void {

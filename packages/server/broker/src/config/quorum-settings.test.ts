@@ -58,8 +58,10 @@ describe('quorum configuration', () => {
   it.each([
     ['controller.quorum.voters=1@a', 'Cannot parse 1@a in controller.quorum.voters'],
     ['controller.quorum.voters=a:9292', 'Cannot parse a:9292 in controller.quorum.voters'],
-    ['controller.quorum.voters=1@:9292', 'Cannot parse 1@:9292'],
-    ['controller.quorum.voters=1@a:0', 'Cannot parse 1@a:0'],
+    ['controller.quorum.voters=1@:9292', 'must list routable addresses, got 1@:9292'],
+    ['controller.quorum.voters=1@0.0.0.0:9292', 'must list routable addresses, got 1@0.0.0.0:9292'],
+    ['controller.quorum.bootstrap.servers=[::]:9292', 'must list routable addresses'],
+    ['controller.quorum.voters=1@a:0', 'must list routable addresses, got 1@a:0'],
     ['controller.quorum.voters=1@a:65536', 'Cannot parse 1@a:65536'],
     [
       'controller.quorum.voters=1@a:1,1@b:1',
