@@ -147,7 +147,7 @@ const table = {
   UNUSABLE_DIRECTORY: [
     'NARU-DIR-005',
     'A directory cannot be created, read or written',
-    'Use a healthy disk, and let the user of the process write to the directory. In the default image that is user 10001: chown -R 10001 DIRECTORY',
+    'Use a healthy disk that is not mounted read-only, and let the user of the process write to the directory: chown -R USER DIRECTORY. The default image runs as user 10001, unless you choose another',
   ],
   UNSUPPORTED_DIRECTORY: [
     'NARU-DIR-006',
