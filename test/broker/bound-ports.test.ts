@@ -1,4 +1,4 @@
-// A broker configured with port 0 must report the ports that it actually bound.
+// A broker must report the ports that it actually bound, even with port 0, and its directories.
 import { apis } from '@naru/protocol'
 import { expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
@@ -25,4 +25,9 @@ it('DescribeConfigs reports the bound ports', async () => {
     'naru.grpc.advertised.listeners': `127.0.0.1:${ready.grpc.port}`,
   })
   expect(ready.grpc.port).toBeGreaterThan(0)
+})
+
+it('the log names the data directories', async () => {
+  await using broker = await BrokerProcess.start()
+  expect(broker.log).toContain(`"logDirs":${JSON.stringify([broker.dataDirectory])}`)
 })

@@ -47,7 +47,11 @@ export async function runBroker(
   }
   const { nodeId, clusterId, listeners, grpc, http, quorum } = broker
   const ready = { nodeId, clusterId, listeners, grpc, http, quorum }
-  logger.info('broker-ready', { ...ready, startMs: Math.round(performance.now()) })
+  logger.info('broker-ready', {
+    ...ready,
+    logDirs: config.logDirs,
+    startMs: Math.round(performance.now()),
+  })
   if (process.connected) process.send?.({ event: 'ready', ...ready })
   onReady?.()
   module.flushCompileCache()
