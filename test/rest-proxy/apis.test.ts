@@ -41,6 +41,9 @@ describeOnNaruAndKafka((broker) => {
     expect(
       await v3.call('POST /topics', { topic_name: topic, partitions_count: 2, configs }),
     ).toMatchObject({ status: 201 })
+    // Kafka announces a leader before it leads. After its NOT_LEADER_OR_FOLLOWER, the proxy cannot
+    // tell whether a record was stored, and reports a later rejection of it as retriable.
+    await broker.client.offsets(topic, 'latest')
   })
 
   it('starts at the end by default, but skips no remaining record after a deletion', async () => {
