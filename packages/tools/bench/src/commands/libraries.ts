@@ -6,26 +6,33 @@ import { interruptSignal, printHint, printRows, usageError, type View } from '@n
 import { examples, integer, resultCommand } from '@naru/cli-kit/program'
 import { type Client, connect, type TopicView } from '@naru/client'
 import { launchTemporaryCluster } from '@naru/launcher'
-import { benchFormats, nameList } from '../bench-commands.ts'
+import { benchFormats, maxPartitions, nameList } from '../bench-commands.ts'
 import { type BenchContext, withNewTopic } from '../bench-context.ts'
 import { median } from '../bench-stats.ts'
+import { cpuOf } from '../broker-processes.ts'
 import { type BrokerAddresses, startDistantBroker } from '../distant-broker.ts'
 import { executable } from '../executable.ts'
 import { interleave } from '../interleaved-runs.ts'
 import { buildProgram, type Language, languages } from '../libraries/programs.ts'
 import {
+  compressions,
   type Load,
   loadSizes,
   type Measurement,
-  recordOf,
-  valueBytes,
+  recordCountOf,
+  recordsFor,
+  type Shape,
 } from '../libraries/protocol.ts'
 
-interface Row {
+/** A load with one shape of records. Its rows are measured in turns. */
+interface Case extends Shape {
   readonly load: Load
+}
+
+interface Row extends Case {
   readonly language: Language
   readonly client: string
-  readonly rounds: Measurement[]
+  readonly rounds: (Measurement & { readonly brokerSeconds: number })[]
   /** The Kafka client that a Naru library is compared with. */
   readonly peer?: Row | undefined
 }
@@ -33,17 +40,23 @@ interface Row {
 const loads = Object.keys(loadSizes) as Load[]
 const warmUp = 20
 const roundTripMs = 60
-const topicOptions = { partitions: 4, timeout: 60_000 }
+const defaultShape: Shape = { valueBytes: 100, partitions: 4, compression: 'none' }
 
 const resultsOf = ({ rounds }: Row) =>
   rounds.map(({ medianMs, records, seconds }) => medianMs ?? records / seconds)
 const rounded = (value: number, digits = 1) => Number(value.toFixed(digits))
+const integers = (option: string, max: number) => (text: string) =>
+  text.split(',').map((entry) => integer(option, 1, max)(entry))
 
 const view: View<Row> = {
   kind: 'LibraryComparison',
-  name: ({ load, language, client }) => `${load}/${language}/${client}`,
+  name: ({ load, valueBytes, partitions, compression, language, client }) =>
+    [load, valueBytes, partitions, compression, language, client].join('/'),
   fields: [
     { name: 'load', type: 'string', value: ({ load }) => load },
+    { name: 'valueBytes', type: 'double', value: ({ valueBytes }) => valueBytes },
+    { name: 'partitions', type: 'double', value: ({ partitions }) => partitions },
+    { name: 'compression', type: 'string', value: ({ compression }) => compression },
     { name: 'language', type: 'string', value: ({ language }) => language },
     { name: 'client', type: 'string', value: ({ client }) => client },
     { name: 'median', type: 'double', value: (row) => rounded(median(resultsOf(row))) },
@@ -66,6 +79,12 @@ const view: View<Row> = {
       value: ({ rounds }) =>
         rounded(median(rounds.map(({ cpuSeconds, records }) => (cpuSeconds * 1e6) / records)), 2),
     },
+    {
+      name: 'brokerUsPerRecord',
+      type: 'double',
+      value: ({ rounds }) =>
+        rounded(median(rounds.map((round) => (round.brokerSeconds * 1e6) / round.records)), 2),
+    },
   ],
 }
 
@@ -76,6 +95,21 @@ export const command = resultCommand('libraries', view, benchFormats)
     '--languages <names>',
     `languages to run, of ${languages.join(', ')}`,
     nameList('--languages', languages),
+  )
+  .option(
+    '--value-bytes <sizes>',
+    'sizes of the values (default: 100)',
+    integers('--value-bytes', 1e5),
+  )
+  .option(
+    '--partitions <counts>',
+    'numbers of partitions (default: 4)',
+    integers('--partitions', maxPartitions),
+  )
+  .option(
+    '--compression <names>',
+    `codecs, of ${compressions.join(', ')} (default: none)`,
+    nameList('--compression', compressions),
   )
   .option('--kafka-libs <directory>', "Kafka's jars, for the Java producer; needs a JDK")
   .option(
@@ -89,6 +123,7 @@ export const command = resultCommand('libraries', view, benchFormats)
     examples(
       'npm run bench -- libraries --kafka-libs /opt/kafka/libs',
       'npm run bench -- libraries --languages python --loads batched-writes,jobs',
+      'npm run bench -- libraries --value-bytes 100,10000 --partitions 4,200 --compression none,zstd',
     ),
   )
 
@@ -96,7 +131,20 @@ command.action(async (options) => {
   const { kafkaLibs } = options
   const selected = options.languages ?? languages.filter((name) => name !== 'java' || kafkaLibs)
   if (selected.includes('java') && !kafkaLibs) throw usageError('java needs --kafka-libs')
-  const rows = (options.loads ?? loads).flatMap((load) => rowsOf(load, selected))
+  const shapes = (options.valueBytes ?? [defaultShape.valueBytes]).flatMap((valueBytes) =>
+    (options.partitions ?? [defaultShape.partitions]).flatMap((partitions) =>
+      (options.compression ?? [defaultShape.compression]).map((compression) => {
+        return { valueBytes, partitions, compression }
+      }),
+    ),
+  )
+  const cases = (options.loads ?? loads)
+    .flatMap((load) =>
+      (load === 'distant-writes' ? [defaultShape] : shapes).map((shape) => ({ load, ...shape })),
+    )
+    .map((subject) => ({ subject, rows: rowsOf(subject, selected) }))
+    .filter(({ rows }) => rows.length > 0)
+  const rows = cases.flatMap((entry) => entry.rows)
   const programs = new Map(
     [...new Set(rows.map(({ language }) => language))].map((language) => [
       language,
@@ -106,24 +154,31 @@ command.action(async (options) => {
   const signal = interruptSignal()
   await using stack = new AsyncDisposableStack()
   const local = await startCluster(stack)
-  for (const [load, cases] of Map.groupBy(rows, (row) => row.load)) {
+  for (const { subject, rows: rivals } of cases) {
+    const { load, valueBytes, partitions, compression } = subject
+    const topicOptions = { partitions, timeout: 60_000 }
     const cluster = load === 'distant-writes' ? await startDistantBroker(stack, roundTripMs) : local
     await using client = await connect(cluster.kafka)
-    const count = options.records ?? loadSizes[load]
+    const count = options.records ?? recordCountOf(load, subject)
     const withTopic = (action: (context: BenchContext) => Promise<void>) =>
       withNewTopic(client, { config: {}, pids: undefined }, topicOptions, action)
-    const measure = async (row: Row, topic: TopicView) => {
+    const measure = async (row: Row, { topic, processes }: BenchContext) => {
+      const brokerSeconds = async () => (await cpuOf(processes)).reduce((sum, cpu) => sum + cpu, 0)
       const [program, ...args] = programs.get(row.language) as [string, ...string[]]
       const usesGrpc = row.client === 'naru' && row.language !== 'typescript'
       args.push(row.client, load, usesGrpc ? cluster.grpc : cluster.kafka, topic.name)
-      args.push(`${count}`, `${warmUp}`)
+      args.push(`${count}`, `${warmUp}`, `${valueBytes}`, compression)
+      const before = await brokerSeconds()
       const { stdout } = await promisify(execFile)(program, args, { signal })
-      const measurement: Measurement = JSON.parse(stdout)
+      const measurement = {
+        ...(JSON.parse(stdout) as Measurement),
+        brokerSeconds: (await brokerSeconds()) - before,
+      }
       await verify(client, topic, row, count, measurement)
       row.rounds.push(measurement)
     }
     const runRounds = async (run: (row: Row) => Promise<void>) => {
-      for (const { round, order } of interleave(options.rounds, cases)) {
+      for (const { round, order } of interleave(options.rounds, rivals)) {
         for (const row of order) {
           printHint(`round ${round} of ${options.rounds}: ${view.name(row)}`)
           await run(row)
@@ -131,11 +186,11 @@ command.action(async (options) => {
       }
     }
     // Each writer gets an empty topic, and all readers read the same batches.
-    if (isWrite(load)) await runRounds((row) => withTopic(({ topic }) => measure(row, topic)))
+    if (isWrite(load)) await runRounds((row) => withTopic((context) => measure(row, context)))
     else {
-      await withTopic(async ({ topic }) => {
-        await populate(client, topic.name, count)
-        await runRounds((row) => measure(row, topic))
+      await withTopic(async (context) => {
+        await populate(client, context.topic.name, count, subject)
+        await runRounds((row) => measure(row, context))
       })
     }
   }
@@ -146,9 +201,10 @@ function isWrite(load: Load): boolean {
   return load.endsWith('-writes')
 }
 
-function rowsOf(load: Load, selected: readonly Language[]): Row[] {
+function rowsOf(subject: Case, selected: readonly Language[]): Row[] {
+  const { load } = subject
   const row = (language: Language, client: string, peer?: Row): Row[] =>
-    selected.includes(language) ? [{ load, language, client, peer, rounds: [] }] : []
+    selected.includes(language) ? [{ ...subject, language, client, peer, rounds: [] }] : []
   if (load === 'jobs') return [...row('python', 'naru'), ...row('go', 'naru')]
   if (load === 'distant-writes') {
     const java = row('java', 'kafka-clients')
@@ -165,11 +221,14 @@ async function startCluster(stack: AsyncDisposableStack): Promise<BrokerAddresse
   return { kafka: cluster.bootstrap, grpc: cluster.brokers.map(({ grpc }) => grpc).join() }
 }
 
-async function populate(client: Client, topic: string, count: number): Promise<void> {
-  await using producer = client.producer()
-  for (let first = 0; first < count; first += 10_000) {
-    const length = Math.min(10_000, count - first)
-    await producer.sendAll(Array.from({ length }, (_, index) => recordOf(topic, first + index)))
+async function populate(client: Client, topic: string, count: number, shape: Shape): Promise<void> {
+  const { valueBytes, compression } = shape
+  const recordOf = recordsFor(topic, valueBytes)
+  const step = Math.min(10_000, Math.ceil((16 << 20) / valueBytes))
+  await using producer = client.producer({ compression })
+  for (let first = 0; first < count; first += step) {
+    const length = Math.min(step, count - first)
+    await producer.sendAll(Array.from({ length }, (_, index) => recordOf(first + index)))
   }
 }
 
@@ -185,7 +244,7 @@ async function verify(
   const sum = (term: (end: number) => number) => ends.reduce((total, end) => total + term(end), 0)
   const [subject, expected, actual] = isWrite(row.load)
     ? ['number of stored records', warmUp + count, sum((end) => end)]
-    : ['checksum', sum((end) => (end * (end - 1)) / 2 + end * valueBytes), checksum]
+    : ['checksum', sum((end) => (end * (end - 1)) / 2 + end * row.valueBytes), checksum]
   if (actual !== expected)
     throw new Error(`The ${subject} of ${view.name(row)} must be ${expected}, got ${actual}`)
 }

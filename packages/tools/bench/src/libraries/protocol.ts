@@ -1,10 +1,12 @@
 /**
  * What the programs of the `libraries` benchmark have in common. Each takes the arguments
- * `CLIENT LOAD ADDRESSES TOPIC COUNT WARM_UP`, and prints one `Measurement` as JSON.
+ * `CLIENT LOAD ADDRESSES TOPIC COUNT WARM_UP VALUE_BYTES COMPRESSION`, and prints one `Measurement`
+ * as JSON. Records take turns among 1,000 keys, each with a value of random hexadecimal digits.
  *
  * A writer first sends `WARM_UP` records one at a time, so that connecting is not measured. A
  * reader starts its clock at its first records, so that joining the group is not measured.
  */
+import { randomBytes } from 'node:crypto'
 
 /** The default number of records of each load. */
 export const loadSizes = {
@@ -36,8 +38,28 @@ export interface Measurement {
   readonly medianMs?: number
 }
 
-export const valueBytes = 100
+export const compressions = ['none', 'zstd'] as const
 
-export function recordOf(topic: string, index: number) {
-  return { topic, key: `key-${index % 1000}`, value: 'x'.repeat(valueBytes) }
+/** What a load writes or reads. */
+export interface Shape {
+  readonly valueBytes: number
+  readonly partitions: number
+  readonly compression: (typeof compressions)[number]
+}
+
+/** Large values lower the number of records, to at most this many bytes per record of `loadSizes`. */
+const nominalValueBytes = 500
+
+export function recordCountOf(load: Load, { valueBytes }: Shape): number {
+  const count = loadSizes[load]
+  return count < 10_000 ? count : Math.ceil(count * Math.min(1, nominalValueBytes / valueBytes))
+}
+
+/** Returns the record for each index. */
+export function recordsFor(topic: string, valueBytes: number) {
+  const records = Array.from({ length: 1000 }, (_, index) => {
+    const value = randomBytes(valueBytes).toString('hex').slice(valueBytes)
+    return { topic, key: `key-${index}`, value }
+  })
+  return (index: number) => records[index % records.length] as (typeof records)[number]
 }

@@ -1,14 +1,16 @@
 """Runs one load with naru or confluent-kafka. See protocol.ts for the arguments and the output."""
 
 import json
+import random
 import statistics
 import sys
 import time
 import uuid
 
 client_name, load, addresses, topic = sys.argv[1:5]
-count, warm_up = map(int, sys.argv[5:7])
-VALUE = b"x" * 100
+count, warm_up, value_bytes = map(int, sys.argv[5:8])
+compression = sys.argv[8]
+VALUES = [random.randbytes(value_bytes).hex()[value_bytes:].encode() for _ in range(1000)]
 KEYS = [b"key-%d" % n for n in range(1000)]
 GROUP = str(uuid.uuid4())
 BATCH, BATCH_TIMEOUT = 500, 0.01
@@ -31,23 +33,23 @@ class Meter:
 def write(produce, produce_and_wait, flush):
     """Both functions take the arguments of the library's own `produce`."""
     for n in range(warm_up):
-        produce_and_wait(topic, VALUE, key=KEYS[n % 1000])
+        produce_and_wait(topic, VALUES[n % 1000], key=KEYS[n % 1000])
     send = produce if load == "batched-writes" else produce_and_wait
     meter = Meter()
     for n in range(count):
-        send(topic, VALUE, key=KEYS[n % 1000])
+        send(topic, VALUES[n % 1000], key=KEYS[n % 1000])
     flush()
     meter.report()
 
 
 def write_at_a_distance(client):
     for n in range(warm_up):
-        client.produce(topic, VALUE, key=KEYS[n % 1000]).result()
+        client.produce(topic, VALUES[n % 1000], key=KEYS[n % 1000]).result()
     meter, times = Meter(), []
     for n in range(count):
         time.sleep(max(0, meter.started + n / 100 - time.perf_counter()))
         sent = time.perf_counter()
-        future = client.produce(topic, VALUE, key=KEYS[n % 1000])
+        future = client.produce(topic, VALUES[n % 1000], key=KEYS[n % 1000])
         future.add_done_callback(lambda _, sent=sent: times.append(time.perf_counter() - sent))
     client.flush()
     meter.report(medianMs=statistics.median(times) * 1000)
@@ -105,6 +107,7 @@ def run_confluent():
 
     if load.endswith("-writes"):
         config = {"bootstrap.servers": addresses, "acks": "all", "enable.idempotence": True}
+        config["compression.type"] = compression
         # Without a limit on the queue, `produce` cannot raise BufferError.
         producer = Producer({**config, "queue.buffering.max.messages": 0})
 

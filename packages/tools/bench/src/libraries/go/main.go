@@ -2,9 +2,9 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -24,8 +24,9 @@ const batch, batchTimeout = 500, 10 * time.Millisecond
 var (
 	load, addresses, topic = os.Args[2], strings.Split(os.Args[3], ","), os.Args[4]
 	count, warmUp          = must(strconv.Atoi(os.Args[5])), must(strconv.Atoi(os.Args[6]))
-	value                  = bytes.Repeat([]byte("x"), 100)
-	keys                   [1000][]byte
+	valueBytes             = must(strconv.Atoi(os.Args[7]))
+	compression            = os.Args[8]
+	keys, values           [1000][]byte
 	group                  = rand.Text()
 	// ctx ends when a reader has seen all records.
 	ctx, stop = context.WithCancel(context.Background())
@@ -77,16 +78,16 @@ func (r *reader) add(offset int64, value []byte) {
 	}
 }
 
-func write(produce, produceAndWait func(key []byte), flush func(context.Context) error) {
+func write(produce, produceAndWait func(key, value []byte), flush func(context.Context) error) {
 	for n := range warmUp {
-		produceAndWait(keys[n%len(keys)])
+		produceAndWait(keys[n%len(keys)], values[n%len(keys)])
 	}
 	if load == "single-writes" {
 		produce = produceAndWait
 	}
 	report := startMeter(count)
 	for n := range count {
-		produce(keys[n%len(keys)])
+		produce(keys[n%len(keys)], values[n%len(keys)])
 	}
 	check(flush(ctx))
 	report(map[string]any{})
@@ -94,12 +95,12 @@ func write(produce, produceAndWait func(key []byte), flush func(context.Context)
 
 func writeAtADistance(client *naru.Client) {
 	for n := range warmUp {
-		must(client.Produce(ctx, naru.Record{Topic: topic, Key: keys[n%len(keys)], Value: value}))
+		must(client.Produce(ctx, naru.Record{Topic: topic, Key: keys[n%len(keys)], Value: values[n%len(keys)]}))
 	}
 	report, started, times := startMeter(count), time.Now(), make([]time.Duration, count)
 	for n := range count {
 		time.Sleep(time.Until(started.Add(time.Duration(n) * 10 * time.Millisecond)))
-		record, sent := naru.Record{Topic: topic, Key: keys[n%len(keys)], Value: value}, time.Now()
+		record, sent := naru.Record{Topic: topic, Key: keys[n%len(keys)], Value: values[n%len(keys)]}, time.Now()
 		check(client.ProduceAsync(ctx, record, func(_ naru.Metadata, err error) {
 			check(err)
 			times[n] = time.Since(sent)
@@ -134,9 +135,9 @@ func runNaru() {
 	case "distant-writes":
 		writeAtADistance(client)
 	default:
-		write(func(key []byte) {
+		write(func(key, value []byte) {
 			check(client.ProduceAsync(ctx, naru.Record{Topic: topic, Key: key, Value: value}, nil))
-		}, func(key []byte) {
+		}, func(key, value []byte) {
 			must(client.Produce(ctx, naru.Record{Topic: topic, Key: key, Value: value}))
 		}, client.Flush)
 	}
@@ -145,12 +146,13 @@ func runNaru() {
 func runFranz() {
 	if strings.HasSuffix(load, "-writes") {
 		// Idempotence and acks=all are the defaults. ProduceSync does not linger.
-		uncompressed := kgo.ProducerBatchCompression(kgo.NoCompression())
-		client := must(kgo.NewClient(kgo.SeedBrokers(addresses...), uncompressed))
+		codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "zstd": kgo.ZstdCompression()}
+		client := must(kgo.NewClient(
+			kgo.SeedBrokers(addresses...), kgo.ProducerBatchCompression(codecs[compression])))
 		defer client.Close()
-		write(func(key []byte) {
+		write(func(key, value []byte) {
 			client.Produce(ctx, &kgo.Record{Topic: topic, Key: key, Value: value}, nil)
-		}, func(key []byte) {
+		}, func(key, value []byte) {
 			check(client.ProduceSync(ctx, &kgo.Record{Topic: topic, Key: key, Value: value}).FirstErr())
 		}, client.Flush)
 		return
@@ -172,7 +174,9 @@ func runFranz() {
 
 func main() {
 	for n := range keys {
-		keys[n] = fmt.Appendf(nil, "key-%d", n)
+		random := make([]byte, valueBytes)
+		must(rand.Read(random))
+		keys[n], values[n] = fmt.Appendf(nil, "key-%d", n), hex.AppendEncode(nil, random)[valueBytes:]
 	}
 	map[string]func(){"naru": runNaru, "franz-go": runFranz}[os.Args[1]]()
 }
