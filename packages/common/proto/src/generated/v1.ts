@@ -112,6 +112,7 @@ export interface ConsumeStart {
   readonly processingTimeout?: google.Duration | null | undefined
   readonly manualCommit: boolean
   readonly memberId: string
+  readonly recordFormat: RecordFormat
 }
 
 export interface ConsumedBatch {
@@ -121,6 +122,7 @@ export interface ConsumedBatch {
   readonly member?: MemberEpoch | null | undefined
   readonly origin: string
   readonly isWindowFull: boolean
+  readonly packed?: PackedRecords | null | undefined
 }
 
 export interface DeleteGroupOffsetsRequest {
@@ -168,6 +170,7 @@ export interface FetchRequest {
   readonly maxBytes: number
   readonly maxWait?: google.Duration | null | undefined
   readonly isolationLevel: IsolationLevel
+  readonly recordFormat: RecordFormat
 }
 
 export interface FetchResponse {
@@ -176,6 +179,7 @@ export interface FetchResponse {
   readonly highWatermark: string
   readonly logStartOffset: string
   readonly lastStableOffset: string
+  readonly packed?: PackedRecords | null | undefined
 }
 
 export interface Gap {
@@ -343,6 +347,12 @@ export interface OpenTransaction {
   readonly highWatermark: string
 }
 
+export interface PackedRecords {
+  readonly baseOffset: string
+  readonly index: Buffer
+  readonly data: Buffer
+}
+
 export interface PartialWrite {
   readonly written: Buffer
   readonly unknown: Buffer
@@ -374,6 +384,7 @@ export interface PartitionRecords {
   readonly topic: string
   readonly partition: number
   readonly records: readonly Record[]
+  readonly packed?: PackedRecords | null | undefined
 }
 
 export interface Pause {
@@ -460,6 +471,10 @@ export interface RecordError {
   readonly message: string
 }
 
+export type RecordFormat =
+  | 'RECORD_FORMAT_UNSPECIFIED'
+  | 'RECORD_FORMAT_PACKED'
+
 export interface RecordMetadata {
   readonly partition: number
   readonly offset: string
@@ -507,6 +522,7 @@ export interface TailRequest {
   readonly isolationLevel: IsolationLevel
   readonly cursor: string
   readonly continueAtGaps: boolean
+  readonly recordFormat: RecordFormat
 }
 
 export interface TailResponse {
