@@ -10,8 +10,11 @@ updates:
     groups:
       compatible: { update-types: [minor, patch] }
   - package-ecosystem: gomod
-    # The library and its examples stay at the oldest supported versions.
-    directories: [/clients/go/latest, /packages/tools/bench/src/libraries/go]
+    directories:
+      - /clients/go
+      - /examples/go
+      - /examples/shop/writer
+      - /packages/tools/bench/src/libraries/go
     schedule: { interval: weekly }
     cooldown: { default-days: 7 }
     groups:

@@ -36,7 +36,7 @@ jobs:
           go-version: stable
           cache: false
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 naru.dev/naru/...
-        working-directory: clients/go/latest
+        working-directory: clients/go
 
   python:
     runs-on: ubuntu-24.04

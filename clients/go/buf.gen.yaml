@@ -3,9 +3,9 @@ inputs:
   - directory: ../../proto
     paths: [../../proto/naru/v1, ../../proto/naru/admin]
 plugins:
-  - local: [go, -C, latest, tool, protoc-gen-go]
+  - local: [go, tool, protoc-gen-go]
     out: .
     opt: module=naru.dev/naru
-  - local: [go, -C, latest, tool, protoc-gen-go-grpc]
+  - local: [go, tool, protoc-gen-go-grpc]
     out: .
     opt: module=naru.dev/naru

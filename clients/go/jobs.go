@@ -33,14 +33,6 @@ type job struct {
 	sentAt       time.Time // of the last acknowledgement
 }
 
-func (j *job) hasRecordOf(other *narupb.Delivery) bool {
-	if own := j.delivery.RecordId; own != "" && other.RecordId != "" {
-		return own == other.RecordId
-	}
-	// Older brokers send no id.
-	return proto.Equal(j.delivery.Record, other.Record)
-}
-
 type jobPosition struct {
 	topicPartition
 	offset int64
@@ -102,8 +94,9 @@ func (js *jobs) attach(send func(*narupb.ReceiveRequest) error) {
 	for _, j := range js.resuming {
 		if js.isOverdue(j) {
 			j.interrupt()
-		} else if id := j.delivery.RecordId; id != "" {
-			resuming, start.ResumedRecordIds = append(resuming, j), append(start.ResumedRecordIds, id)
+		} else {
+			resuming = append(resuming, j)
+			start.ResumedRecordIds = append(start.ResumedRecordIds, j.delivery.RecordId)
 		}
 	}
 	js.resuming = resuming
@@ -149,7 +142,7 @@ func (js *jobs) apply(frame *narupb.ReceiveResponse) (failures []*narupb.Acknowl
 	for _, d := range frame.GetBatch().GetDeliveries() {
 		// If the lock of a running job was lost, its outcome holds for this delivery too.
 		j := js.unfinished[positionOf(d)]
-		if j == nil || !j.hasRecordOf(d) || js.isOverdue(j) {
+		if j == nil || j.delivery.RecordId != d.RecordId || js.isOverdue(j) {
 			j = &job{delivery: d}
 			if js.held >= js.prefetch.concurrency {
 				j.prefetchedAt = time.Now()

@@ -15,29 +15,23 @@ import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const library = join(root, 'clients', 'go')
-const oldestGo = `go${/^go (.+)/m.exec(readFileSync(join(library, 'go.mod'), 'utf8'))?.[1]}`
 const exec = promisify(execFile)
 const timeoutMs = 900_000
-const goIn = (module: string, ...args: string[]) =>
-  run('go', ['-C', join(library, module), ...args], { timeoutMs })
+const go = (...args: string[]) => run('go', ['-C', library, ...args], { timeoutMs })
 const temporaryDirectory = () => mkdtempDisposableSync(join(tmpdir(), 'naru-go-'))
 
 describe.skipIf(!isPrepared('go'))('clients/go', () => {
-  it.each([
-    ['oldest', '.'],
-    ['newest', 'latest'],
-  ])('passes its tests with the %s grpc and protobuf', async (_, module) => {
+  it('passes its tests', async () => {
     // The race detector needs a C compiler, and triples the time.
-    const race = module === '.' && isExtended ? ['-race'] : []
-    const args = ['test', '-vet=off', '-timeout=10m', ...race, 'naru.dev/naru']
-    expect(await goIn(module, ...args)).toMatch(/^ok/)
+    const race = isExtended ? ['-race'] : []
+    expect(await go('test', '-timeout=10m', ...race, '.')).toMatch(/^ok/)
   })
 
   it('has current stubs', async () => {
     using out = temporaryDirectory()
     // buf starts the plugins concurrently, and each would compile the packages that they share.
     for (const plugin of ['protoc-gen-go', 'protoc-gen-go-grpc'])
-      await goIn('latest', 'tool', plugin, '--version')
+      await go('tool', plugin, '--version')
     await exec(join(root, 'node_modules/.bin/buf'), ['generate', '-o', out.path], { cwd: library })
     const stubsIn = (cwd: string) => globSync('**/*.pb.go', { cwd }).sort()
     const remedy = 'run npx --no-install buf generate in clients/go'
@@ -65,8 +59,7 @@ describe.skipIf(!isPrepared('go'))('clients/go and its README, on a cluster', ()
       writeFileSync(join(cwd, 'main.go'), code)
       await exec('sh', ['-c', `go mod tidy && go build -o ${name}`], { cwd })
     }
-    const build = ['-C', library, 'build', '-o', join(cwd, 'positions'), './testdata/positions']
-    await run('go', build, { env: { ...process.env, GOTOOLCHAIN: oldestGo }, timeoutMs })
+    await go('build', '-o', join(cwd, 'positions'), './testdata/positions')
     await cluster.startAll()
   })
   afterAll(() => resources.disposeAsync())
@@ -101,11 +94,10 @@ describe.skipIf(!isPrepared('go'))('clients/go and its README, on a cluster', ()
       expect(await start('fragments', method).interrupt()).toMatch(/^inserted [1-4]\n/)
   })
 
-  it('stores the position of each commit and seek, with the oldest Go', async () => {
+  it('stores the position of each commit and seek', async () => {
     const steps = (await run(join(cwd, 'positions'), [], { env })).trimEnd().split('\n')
     // Each step is followed by the committed offset and the lag.
     expect(steps).toEqual([
-      oldestGo,
       'exists true',
       'seek 6 4',
       'poll@6 6 4',

@@ -20,7 +20,7 @@ const timeoutMs = 900_000
 export async function prepareExamples(): Promise<void> {
   const pythonCheck = 'import ensurepip, sys, venv; assert sys.version_info >= (3, 9)'
   // An old Go toolchain cannot parse go.mod.
-  const hasGo = succeeds('go', '-C', join(root, 'clients', 'go', 'latest'), 'list', '-m')
+  const hasGo = succeeds('go', '-C', join(root, 'clients', 'go'), 'list', '-m')
   if (!hasGo) rmSync(goPrograms, { recursive: true, force: true })
   await Promise.all([
     succeeds('python3', '-c', pythonCheck) && preparePython(),

@@ -13,6 +13,6 @@ runs:
         java-version: 25
     - uses: actions/setup-go@v6
       with:
-        go-version-file: clients/go/latest/go.mod
+        go-version-file: clients/go/go.mod
         cache-dependency-path: '**/go.sum'
     - uses: mamba-org/setup-micromamba@v2

@@ -97,8 +97,10 @@ type FetchRequest struct {
 	MaxWait *durationpb.Duration `protobuf:"bytes,5,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	// Isolation level.
 	IsolationLevel IsolationLevel `protobuf:"varint,6,opt,name=isolation_level,json=isolationLevel,proto3,enum=naru.v1.IsolationLevel" json:"isolation_level,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The format of the records in the response.
+	RecordFormat  RecordFormat `protobuf:"varint,7,opt,name=record_format,json=recordFormat,proto3,enum=naru.v1.RecordFormat" json:"record_format,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchRequest) Reset() {
@@ -173,6 +175,13 @@ func (x *FetchRequest) GetIsolationLevel() IsolationLevel {
 	return IsolationLevel_ISOLATION_LEVEL_UNSPECIFIED
 }
 
+func (x *FetchRequest) GetRecordFormat() RecordFormat {
+	if x != nil {
+		return x.RecordFormat
+	}
+	return RecordFormat_RECORD_FORMAT_UNSPECIFIED
+}
+
 // Response message for Fetch.
 type FetchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -187,8 +196,10 @@ type FetchResponse struct {
 	// The first offset of the oldest open transaction, or else the high watermark. At the default
 	// isolation level, a reader is at the end once `next_offset` has reached this offset.
 	LastStableOffset int64 `protobuf:"varint,5,opt,name=last_stable_offset,json=lastStableOffset,proto3" json:"last_stable_offset,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Replaces `records` with RECORD_FORMAT_PACKED.
+	Packed        *PackedRecords `protobuf:"bytes,6,opt,name=packed,proto3" json:"packed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FetchResponse) Reset() {
@@ -256,6 +267,13 @@ func (x *FetchResponse) GetLastStableOffset() int64 {
 	return 0
 }
 
+func (x *FetchResponse) GetPacked() *PackedRecords {
+	if x != nil {
+		return x.Packed
+	}
+	return nil
+}
+
 // Request message for Tail.
 type TailRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -275,8 +293,10 @@ type TailRequest struct {
 	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Reports gaps in the responses and continues after them, instead of failing.
 	ContinueAtGaps bool `protobuf:"varint,8,opt,name=continue_at_gaps,json=continueAtGaps,proto3" json:"continue_at_gaps,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The format of the records in the responses.
+	RecordFormat  RecordFormat `protobuf:"varint,9,opt,name=record_format,json=recordFormat,proto3,enum=naru.v1.RecordFormat" json:"record_format,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TailRequest) Reset() {
@@ -363,6 +383,13 @@ func (x *TailRequest) GetContinueAtGaps() bool {
 		return x.ContinueAtGaps
 	}
 	return false
+}
+
+func (x *TailRequest) GetRecordFormat() RecordFormat {
+	if x != nil {
+		return x.RecordFormat
+	}
+	return RecordFormat_RECORD_FORMAT_UNSPECIFIED
 }
 
 // Response message for Tail.
@@ -799,8 +826,8 @@ type ConsumeStart struct {
 	AutoOffsetReset *Position `protobuf:"bytes,3,opt,name=auto_offset_reset,json=autoOffsetReset,proto3" json:"auto_offset_reset,omitempty"`
 	// Flow-control window: the maximum number of records per partition that are delivered but not yet
 	// processed. By default, the broker adapts it to what the member processes in about a second. Set
-	// it if the member collects records before it processes them. A window is also full at 8 MiB
-	// divided by the number of assigned partitions, or at less on a broker with many streams.
+	// it if the member collects records before it processes them. The partitions also share a window
+	// of 8 MiB, or less on a broker with many streams, of which each can always use an equal part.
 	CreditRecords int32 `protobuf:"varint,4,opt,name=credit_records,json=creditRecords,proto3" json:"credit_records,omitempty"`
 	// `group.instance.id`. Identifies the session in place of `member_id`, and keeps its assignment
 	// for the session timeout even if the client ends the stream, as for a restart (KIP-345).
@@ -818,7 +845,10 @@ type ConsumeStart struct {
 	// same id, on any broker, takes over the assignment at once and continues at the committed
 	// offsets. The former stream can no longer commit, and fails with ABORTED. The group lists this
 	// id as the member's instance id.
-	MemberId      string `protobuf:"bytes,10,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	MemberId string `protobuf:"bytes,10,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The format of the records in the responses. With RECORD_FORMAT_PACKED, the adaptive window can
+	// grow beyond 2,000 records, so the member should read frames while it processes records.
+	RecordFormat  RecordFormat `protobuf:"varint,11,opt,name=record_format,json=recordFormat,proto3,enum=naru.v1.RecordFormat" json:"record_format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -921,6 +951,13 @@ func (x *ConsumeStart) GetMemberId() string {
 		return x.MemberId
 	}
 	return ""
+}
+
+func (x *ConsumeStart) GetRecordFormat() RecordFormat {
+	if x != nil {
+		return x.RecordFormat
+	}
+	return RecordFormat_RECORD_FORMAT_UNSPECIFIED
 }
 
 // Acknowledges all records before an offset.
@@ -1473,7 +1510,9 @@ type ConsumedBatch struct {
 	Origin string `protobuf:"bytes,5,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Whether the partition's window is now full, so that no more of its records follow until some
 	// are processed. A member that collects records need not wait for more.
-	IsWindowFull  bool `protobuf:"varint,6,opt,name=is_window_full,json=isWindowFull,proto3" json:"is_window_full,omitempty"`
+	IsWindowFull bool `protobuf:"varint,6,opt,name=is_window_full,json=isWindowFull,proto3" json:"is_window_full,omitempty"`
+	// Replaces `records` with RECORD_FORMAT_PACKED.
+	Packed        *PackedRecords `protobuf:"bytes,7,opt,name=packed,proto3" json:"packed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1548,6 +1587,13 @@ func (x *ConsumedBatch) GetIsWindowFull() bool {
 		return x.IsWindowFull
 	}
 	return false
+}
+
+func (x *ConsumedBatch) GetPacked() *PackedRecords {
+	if x != nil {
+		return x.Packed
+	}
+	return nil
 }
 
 // Partitions are being revoked.
@@ -1872,21 +1918,23 @@ var File_naru_v1_consumer_proto protoreflect.FileDescriptor
 
 const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\n" +
-	"\x16naru/v1/consumer.proto\x12\anaru.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14naru/v1/record.proto\"\xef\x01\n" +
+	"\x16naru/v1/consumer.proto\x12\anaru.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14naru/v1/record.proto\"\xab\x02\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\tmax_bytes\x18\x04 \x01(\x05R\bmaxBytes\x124\n" +
 	"\bmax_wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x12@\n" +
-	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\"\xda\x01\n" +
+	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12:\n" +
+	"\rrecord_format\x18\a \x01(\x0e2\x15.naru.v1.RecordFormatR\frecordFormat\"\x8a\x02\n" +
 	"\rFetchResponse\x12)\n" +
 	"\arecords\x18\x01 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12\x1f\n" +
 	"\vnext_offset\x18\x02 \x01(\x03R\n" +
 	"nextOffset\x12%\n" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12(\n" +
 	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\x12,\n" +
-	"\x12last_stable_offset\x18\x05 \x01(\x03R\x10lastStableOffset\"\xa9\x02\n" +
+	"\x12last_stable_offset\x18\x05 \x01(\x03R\x10lastStableOffset\x12.\n" +
+	"\x06packed\x18\x06 \x01(\v2\x16.naru.v1.PackedRecordsR\x06packed\"\xe5\x02\n" +
 	"\vTailRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1897,7 +1945,8 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\x03R\x05limit\x12@\n" +
 	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12\x16\n" +
 	"\x06cursor\x18\a \x01(\tR\x06cursor\x12(\n" +
-	"\x10continue_at_gaps\x18\b \x01(\bR\x0econtinueAtGaps\"\xc0\x01\n" +
+	"\x10continue_at_gaps\x18\b \x01(\bR\x0econtinueAtGaps\x12:\n" +
+	"\rrecord_format\x18\t \x01(\x0e2\x15.naru.v1.RecordFormatR\frecordFormat\"\xc0\x01\n" +
 	"\fTailResponse\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.naru.v1.PartitionRecordsR\x05batch\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12 \n" +
@@ -1924,7 +1973,7 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x04seek\x18\x06 \x01(\v2\r.naru.v1.SeekH\x00R\x04seek\x12/\n" +
 	"\breleased\x18\a \x01(\v2\x11.naru.v1.ReleasedH\x00R\breleased\x12#\n" +
 	"\x04idle\x18\b \x01(\v2\r.naru.v1.IdleH\x00R\x04idleB\a\n" +
-	"\x05frame\"\xa5\x03\n" +
+	"\x05frame\"\xe1\x03\n" +
 	"\fConsumeStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12=\n" +
@@ -1937,7 +1986,8 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x12processing_timeout\x18\b \x01(\v2\x19.google.protobuf.DurationR\x11processingTimeout\x12#\n" +
 	"\rmanual_commit\x18\t \x01(\bR\fmanualCommit\x12\x1b\n" +
 	"\tmember_id\x18\n" +
-	" \x01(\tR\bmemberId\"?\n" +
+	" \x01(\tR\bmemberId\x12:\n" +
+	"\rrecord_format\x18\v \x01(\x0e2\x15.naru.v1.RecordFormatR\frecordFormat\"?\n" +
 	"\tProcessed\x122\n" +
 	"\aoffsets\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\aoffsets\"\b\n" +
 	"\x06Commit\"@\n" +
@@ -1970,14 +2020,15 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\bAssigned\x128\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x18.naru.v1.PartitionOffsetR\n" +
-	"partitions\"\xda\x01\n" +
+	"partitions\"\x8a\x02\n" +
 	"\rConsumedBatch\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12)\n" +
 	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12,\n" +
 	"\x06member\x18\x04 \x01(\v2\x14.naru.v1.MemberEpochR\x06member\x12\x16\n" +
 	"\x06origin\x18\x05 \x01(\tR\x06origin\x12$\n" +
-	"\x0eis_window_full\x18\x06 \x01(\bR\fisWindowFull\"{\n" +
+	"\x0eis_window_full\x18\x06 \x01(\bR\fisWindowFull\x12.\n" +
+	"\x06packed\x18\a \x01(\v2\x16.naru.v1.PackedRecordsR\x06packed\"{\n" +
 	"\bRevoking\x127\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x17.naru.v1.TopicPartitionR\n" +
@@ -2049,71 +2100,78 @@ var file_naru_v1_consumer_proto_goTypes = []any{
 	(*CommitOffsetsResponse)(nil), // 24: naru.v1.CommitOffsetsResponse
 	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
 	(IsolationLevel)(0),           // 26: naru.v1.IsolationLevel
-	(*Record)(nil),                // 27: naru.v1.Record
-	(*Position)(nil),              // 28: naru.v1.Position
-	(*PartitionRecords)(nil),      // 29: naru.v1.PartitionRecords
-	(*PartitionOffset)(nil),       // 30: naru.v1.PartitionOffset
-	(*TopicPartition)(nil),        // 31: naru.v1.TopicPartition
-	(*MemberEpoch)(nil),           // 32: naru.v1.MemberEpoch
-	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
+	(RecordFormat)(0),             // 27: naru.v1.RecordFormat
+	(*Record)(nil),                // 28: naru.v1.Record
+	(*PackedRecords)(nil),         // 29: naru.v1.PackedRecords
+	(*Position)(nil),              // 30: naru.v1.Position
+	(*PartitionRecords)(nil),      // 31: naru.v1.PartitionRecords
+	(*PartitionOffset)(nil),       // 32: naru.v1.PartitionOffset
+	(*TopicPartition)(nil),        // 33: naru.v1.TopicPartition
+	(*MemberEpoch)(nil),           // 34: naru.v1.MemberEpoch
+	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
 	25, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
 	26, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	27, // 2: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
-	28, // 3: naru.v1.TailRequest.position:type_name -> naru.v1.Position
-	26, // 4: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	29, // 5: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
-	5,  // 6: naru.v1.TailResponse.gaps:type_name -> naru.v1.Gap
-	6,  // 7: naru.v1.TailResponse.open_transactions:type_name -> naru.v1.OpenTransaction
-	0,  // 8: naru.v1.Gap.kind:type_name -> naru.v1.GapKind
-	8,  // 9: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
-	9,  // 10: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
-	10, // 11: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
-	11, // 12: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
-	12, // 13: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
-	13, // 14: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
-	14, // 15: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	22, // 16: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
-	28, // 17: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	26, // 18: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
-	25, // 19: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
-	30, // 20: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
-	31, // 21: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
-	31, // 22: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
-	31, // 23: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
-	28, // 24: naru.v1.Seek.to:type_name -> naru.v1.Position
-	31, // 25: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
-	16, // 26: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
-	17, // 27: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
-	18, // 28: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
-	19, // 29: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
-	20, // 30: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
-	22, // 31: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
-	5,  // 32: naru.v1.ConsumeResponse.gap:type_name -> naru.v1.Gap
-	6,  // 33: naru.v1.ConsumeResponse.open_transaction:type_name -> naru.v1.OpenTransaction
-	21, // 34: naru.v1.ConsumeResponse.auto_committed:type_name -> naru.v1.AutoCommitted
-	30, // 35: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
-	27, // 36: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	32, // 37: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
-	31, // 38: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	33, // 39: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	31, // 40: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	30, // 41: naru.v1.AutoCommitted.offsets:type_name -> naru.v1.PartitionOffset
-	30, // 42: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	1,  // 43: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	3,  // 44: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	7,  // 45: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	23, // 46: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	2,  // 47: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	4,  // 48: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	15, // 49: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	24, // 50: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	47, // [47:51] is the sub-list for method output_type
-	43, // [43:47] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	27, // 2: naru.v1.FetchRequest.record_format:type_name -> naru.v1.RecordFormat
+	28, // 3: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
+	29, // 4: naru.v1.FetchResponse.packed:type_name -> naru.v1.PackedRecords
+	30, // 5: naru.v1.TailRequest.position:type_name -> naru.v1.Position
+	26, // 6: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	27, // 7: naru.v1.TailRequest.record_format:type_name -> naru.v1.RecordFormat
+	31, // 8: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
+	5,  // 9: naru.v1.TailResponse.gaps:type_name -> naru.v1.Gap
+	6,  // 10: naru.v1.TailResponse.open_transactions:type_name -> naru.v1.OpenTransaction
+	0,  // 11: naru.v1.Gap.kind:type_name -> naru.v1.GapKind
+	8,  // 12: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
+	9,  // 13: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
+	10, // 14: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
+	11, // 15: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
+	12, // 16: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
+	13, // 17: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
+	14, // 18: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
+	22, // 19: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
+	30, // 20: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
+	26, // 21: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
+	25, // 22: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
+	27, // 23: naru.v1.ConsumeStart.record_format:type_name -> naru.v1.RecordFormat
+	32, // 24: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
+	33, // 25: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
+	33, // 26: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
+	33, // 27: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
+	30, // 28: naru.v1.Seek.to:type_name -> naru.v1.Position
+	33, // 29: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
+	16, // 30: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
+	17, // 31: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
+	18, // 32: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
+	19, // 33: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
+	20, // 34: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
+	22, // 35: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
+	5,  // 36: naru.v1.ConsumeResponse.gap:type_name -> naru.v1.Gap
+	6,  // 37: naru.v1.ConsumeResponse.open_transaction:type_name -> naru.v1.OpenTransaction
+	21, // 38: naru.v1.ConsumeResponse.auto_committed:type_name -> naru.v1.AutoCommitted
+	32, // 39: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
+	28, // 40: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
+	34, // 41: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	29, // 42: naru.v1.ConsumedBatch.packed:type_name -> naru.v1.PackedRecords
+	33, // 43: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	35, // 44: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	33, // 45: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	32, // 46: naru.v1.AutoCommitted.offsets:type_name -> naru.v1.PartitionOffset
+	32, // 47: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	1,  // 48: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	3,  // 49: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	7,  // 50: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	23, // 51: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	2,  // 52: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	4,  // 53: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	15, // 54: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	24, // 55: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	52, // [52:56] is the sub-list for method output_type
+	48, // [48:52] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How a reader wants its records.
+type RecordFormat int32
+
+const (
+	// One Record message for each.
+	RecordFormat_RECORD_FORMAT_UNSPECIFIED RecordFormat = 0
+	// PackedRecords, which cost the broker and the client much less. A response may still have
+	// `records` instead, but never both.
+	RecordFormat_RECORD_FORMAT_PACKED RecordFormat = 1
+)
+
+// Enum value maps for RecordFormat.
+var (
+	RecordFormat_name = map[int32]string{
+		0: "RECORD_FORMAT_UNSPECIFIED",
+		1: "RECORD_FORMAT_PACKED",
+	}
+	RecordFormat_value = map[string]int32{
+		"RECORD_FORMAT_UNSPECIFIED": 0,
+		"RECORD_FORMAT_PACKED":      1,
+	}
+)
+
+func (x RecordFormat) Enum() *RecordFormat {
+	p := new(RecordFormat)
+	*p = x
+	return p
+}
+
+func (x RecordFormat) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RecordFormat) Descriptor() protoreflect.EnumDescriptor {
+	return file_naru_v1_record_proto_enumTypes[0].Descriptor()
+}
+
+func (RecordFormat) Type() protoreflect.EnumType {
+	return &file_naru_v1_record_proto_enumTypes[0]
+}
+
+func (x RecordFormat) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RecordFormat.Descriptor instead.
+func (RecordFormat) EnumDescriptor() ([]byte, []int) {
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{0}
+}
+
 // The consumer's `isolation.level`.
 type IsolationLevel int32
 
@@ -60,11 +110,11 @@ func (x IsolationLevel) String() string {
 }
 
 func (IsolationLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_naru_v1_record_proto_enumTypes[0].Descriptor()
+	return file_naru_v1_record_proto_enumTypes[1].Descriptor()
 }
 
 func (IsolationLevel) Type() protoreflect.EnumType {
-	return &file_naru_v1_record_proto_enumTypes[0]
+	return &file_naru_v1_record_proto_enumTypes[1]
 }
 
 func (x IsolationLevel) Number() protoreflect.EnumNumber {
@@ -73,7 +123,7 @@ func (x IsolationLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use IsolationLevel.Descriptor instead.
 func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{0}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{1}
 }
 
 // One record.
@@ -213,6 +263,78 @@ func (x *Header) GetValue() []byte {
 	return nil
 }
 
+// Records in offset order, as the log stores them, with an index that saves parsing them.
+type PackedRecords struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The offset of the first record.
+	BaseOffset int64 `protobuf:"varint,1,opt,name=base_offset,json=baseOffset,proto3" json:"base_offset,omitempty"`
+	// 32 bytes for each record: six int32 and one int64, all little-endian.
+	//
+	//   offset_delta             the record's offset minus `base_offset`
+	//   key_start, key_end       the key is data[key_start:key_end]; both are -1 for null
+	//   value_start, value_end   the same for the value
+	//   headers_start            the position of the headers in `data`, or -1 if there are none
+	//   timestamp_ms             epoch milliseconds
+	Index []byte `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
+	// The uncompressed bytes that `index` refers to. Headers are in Kafka's format: their count, and
+	// for each one the length of its name, the name, the length of its value or -1 for null, and the
+	// value. These numbers are encoded like a sint32. A name may be invalid UTF-8.
+	Data          []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PackedRecords) Reset() {
+	*x = PackedRecords{}
+	mi := &file_naru_v1_record_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PackedRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PackedRecords) ProtoMessage() {}
+
+func (x *PackedRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_record_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PackedRecords.ProtoReflect.Descriptor instead.
+func (*PackedRecords) Descriptor() ([]byte, []int) {
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PackedRecords) GetBaseOffset() int64 {
+	if x != nil {
+		return x.BaseOffset
+	}
+	return 0
+}
+
+func (x *PackedRecords) GetIndex() []byte {
+	if x != nil {
+		return x.Index
+	}
+	return nil
+}
+
+func (x *PackedRecords) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // Records of one partition, in order.
 type PartitionRecords struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -221,14 +343,16 @@ type PartitionRecords struct {
 	// Partition index.
 	Partition int32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Records in offset order. Compaction and transactions may leave offsets unused.
-	Records       []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
+	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
+	// Replaces `records` with RECORD_FORMAT_PACKED.
+	Packed        *PackedRecords `protobuf:"bytes,4,opt,name=packed,proto3" json:"packed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionRecords) Reset() {
 	*x = PartitionRecords{}
-	mi := &file_naru_v1_record_proto_msgTypes[2]
+	mi := &file_naru_v1_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -240,7 +364,7 @@ func (x *PartitionRecords) String() string {
 func (*PartitionRecords) ProtoMessage() {}
 
 func (x *PartitionRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[2]
+	mi := &file_naru_v1_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -253,7 +377,7 @@ func (x *PartitionRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionRecords.ProtoReflect.Descriptor instead.
 func (*PartitionRecords) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{2}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PartitionRecords) GetTopic() string {
@@ -277,6 +401,13 @@ func (x *PartitionRecords) GetRecords() []*Record {
 	return nil
 }
 
+func (x *PartitionRecords) GetPacked() *PackedRecords {
+	if x != nil {
+		return x.Packed
+	}
+	return nil
+}
+
 // Identifies a topic partition.
 type TopicPartition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -290,7 +421,7 @@ type TopicPartition struct {
 
 func (x *TopicPartition) Reset() {
 	*x = TopicPartition{}
-	mi := &file_naru_v1_record_proto_msgTypes[3]
+	mi := &file_naru_v1_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -302,7 +433,7 @@ func (x *TopicPartition) String() string {
 func (*TopicPartition) ProtoMessage() {}
 
 func (x *TopicPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[3]
+	mi := &file_naru_v1_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -315,7 +446,7 @@ func (x *TopicPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartition.ProtoReflect.Descriptor instead.
 func (*TopicPartition) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{3}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TopicPartition) GetTopic() string {
@@ -347,7 +478,7 @@ type PartitionOffset struct {
 
 func (x *PartitionOffset) Reset() {
 	*x = PartitionOffset{}
-	mi := &file_naru_v1_record_proto_msgTypes[4]
+	mi := &file_naru_v1_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +490,7 @@ func (x *PartitionOffset) String() string {
 func (*PartitionOffset) ProtoMessage() {}
 
 func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[4]
+	mi := &file_naru_v1_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +503,7 @@ func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionOffset.ProtoReflect.Descriptor instead.
 func (*PartitionOffset) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{4}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartitionOffset) GetTopic() string {
@@ -415,7 +546,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_naru_v1_record_proto_msgTypes[5]
+	mi := &file_naru_v1_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +558,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[5]
+	mi := &file_naru_v1_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +571,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{5}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Position) GetPosition() isPosition_Position {
@@ -543,7 +674,7 @@ type Earliest struct {
 
 func (x *Earliest) Reset() {
 	*x = Earliest{}
-	mi := &file_naru_v1_record_proto_msgTypes[6]
+	mi := &file_naru_v1_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +686,7 @@ func (x *Earliest) String() string {
 func (*Earliest) ProtoMessage() {}
 
 func (x *Earliest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[6]
+	mi := &file_naru_v1_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +699,7 @@ func (x *Earliest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Earliest.ProtoReflect.Descriptor instead.
 func (*Earliest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{6}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{7}
 }
 
 // The end of the log: only new records are consumed.
@@ -580,7 +711,7 @@ type Latest struct {
 
 func (x *Latest) Reset() {
 	*x = Latest{}
-	mi := &file_naru_v1_record_proto_msgTypes[7]
+	mi := &file_naru_v1_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +723,7 @@ func (x *Latest) String() string {
 func (*Latest) ProtoMessage() {}
 
 func (x *Latest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[7]
+	mi := &file_naru_v1_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +736,7 @@ func (x *Latest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Latest.ProtoReflect.Descriptor instead.
 func (*Latest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{7}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{8}
 }
 
 // A group member as of one assignment.
@@ -621,7 +752,7 @@ type MemberEpoch struct {
 
 func (x *MemberEpoch) Reset() {
 	*x = MemberEpoch{}
-	mi := &file_naru_v1_record_proto_msgTypes[8]
+	mi := &file_naru_v1_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +764,7 @@ func (x *MemberEpoch) String() string {
 func (*MemberEpoch) ProtoMessage() {}
 
 func (x *MemberEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_record_proto_msgTypes[8]
+	mi := &file_naru_v1_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +777,7 @@ func (x *MemberEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberEpoch.ProtoReflect.Descriptor instead.
 func (*MemberEpoch) Descriptor() ([]byte, []int) {
-	return file_naru_v1_record_proto_rawDescGZIP(), []int{8}
+	return file_naru_v1_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemberEpoch) GetMemberId() string {
@@ -680,11 +811,17 @@ const file_naru_v1_record_proto_rawDesc = "" +
 	"\x06Header\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\fH\x00R\x05value\x88\x01\x01B\b\n" +
-	"\x06_value\"q\n" +
+	"\x06_value\"Z\n" +
+	"\rPackedRecords\x12\x1f\n" +
+	"\vbase_offset\x18\x01 \x01(\x03R\n" +
+	"baseOffset\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\fR\x05index\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\xa1\x01\n" +
 	"\x10PartitionRecords\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12)\n" +
-	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\"D\n" +
+	"\arecords\x18\x03 \x03(\v2\x0f.naru.v1.RecordR\arecords\x12.\n" +
+	"\x06packed\x18\x04 \x01(\v2\x16.naru.v1.PackedRecordsR\x06packed\"D\n" +
 	"\x0eTopicPartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\"]\n" +
@@ -705,7 +842,10 @@ const file_naru_v1_record_proto_rawDesc = "" +
 	"\x06Latest\"@\n" +
 	"\vMemberEpoch\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x05R\x05epoch*{\n" +
+	"\x05epoch\x18\x02 \x01(\x05R\x05epoch*G\n" +
+	"\fRecordFormat\x12\x1d\n" +
+	"\x19RECORD_FORMAT_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14RECORD_FORMAT_PACKED\x10\x01*{\n" +
 	"\x0eIsolationLevel\x12\x1f\n" +
 	"\x1bISOLATION_LEVEL_UNSPECIFIED\x10\x00\x12$\n" +
 	" ISOLATION_LEVEL_READ_UNCOMMITTED\x10\x01\x12\"\n" +
@@ -724,30 +864,33 @@ func file_naru_v1_record_proto_rawDescGZIP() []byte {
 	return file_naru_v1_record_proto_rawDescData
 }
 
-var file_naru_v1_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_naru_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_naru_v1_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_naru_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_naru_v1_record_proto_goTypes = []any{
-	(IsolationLevel)(0),      // 0: naru.v1.IsolationLevel
-	(*Record)(nil),           // 1: naru.v1.Record
-	(*Header)(nil),           // 2: naru.v1.Header
-	(*PartitionRecords)(nil), // 3: naru.v1.PartitionRecords
-	(*TopicPartition)(nil),   // 4: naru.v1.TopicPartition
-	(*PartitionOffset)(nil),  // 5: naru.v1.PartitionOffset
-	(*Position)(nil),         // 6: naru.v1.Position
-	(*Earliest)(nil),         // 7: naru.v1.Earliest
-	(*Latest)(nil),           // 8: naru.v1.Latest
-	(*MemberEpoch)(nil),      // 9: naru.v1.MemberEpoch
+	(RecordFormat)(0),        // 0: naru.v1.RecordFormat
+	(IsolationLevel)(0),      // 1: naru.v1.IsolationLevel
+	(*Record)(nil),           // 2: naru.v1.Record
+	(*Header)(nil),           // 3: naru.v1.Header
+	(*PackedRecords)(nil),    // 4: naru.v1.PackedRecords
+	(*PartitionRecords)(nil), // 5: naru.v1.PartitionRecords
+	(*TopicPartition)(nil),   // 6: naru.v1.TopicPartition
+	(*PartitionOffset)(nil),  // 7: naru.v1.PartitionOffset
+	(*Position)(nil),         // 8: naru.v1.Position
+	(*Earliest)(nil),         // 9: naru.v1.Earliest
+	(*Latest)(nil),           // 10: naru.v1.Latest
+	(*MemberEpoch)(nil),      // 11: naru.v1.MemberEpoch
 }
 var file_naru_v1_record_proto_depIdxs = []int32{
-	2, // 0: naru.v1.Record.headers:type_name -> naru.v1.Header
-	1, // 1: naru.v1.PartitionRecords.records:type_name -> naru.v1.Record
-	7, // 2: naru.v1.Position.earliest:type_name -> naru.v1.Earliest
-	8, // 3: naru.v1.Position.latest:type_name -> naru.v1.Latest
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	3,  // 0: naru.v1.Record.headers:type_name -> naru.v1.Header
+	2,  // 1: naru.v1.PartitionRecords.records:type_name -> naru.v1.Record
+	4,  // 2: naru.v1.PartitionRecords.packed:type_name -> naru.v1.PackedRecords
+	9,  // 3: naru.v1.Position.earliest:type_name -> naru.v1.Earliest
+	10, // 4: naru.v1.Position.latest:type_name -> naru.v1.Latest
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_record_proto_init() }
@@ -757,7 +900,7 @@ func file_naru_v1_record_proto_init() {
 	}
 	file_naru_v1_record_proto_msgTypes[0].OneofWrappers = []any{}
 	file_naru_v1_record_proto_msgTypes[1].OneofWrappers = []any{}
-	file_naru_v1_record_proto_msgTypes[5].OneofWrappers = []any{
+	file_naru_v1_record_proto_msgTypes[6].OneofWrappers = []any{
 		(*Position_Earliest)(nil),
 		(*Position_Latest)(nil),
 		(*Position_Offset)(nil),
@@ -769,8 +912,8 @@ func file_naru_v1_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_record_proto_rawDesc), len(file_naru_v1_record_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   9,
+			NumEnums:      2,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

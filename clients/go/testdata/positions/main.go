@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"runtime"
 	"time"
 
 	"naru.dev/naru"
@@ -20,7 +19,6 @@ func check(err error) {
 }
 
 func main() {
-	fmt.Println(runtime.Version())
 	ctx, start := context.Background(), time.Now()
 	client, err := naru.NewClient(naru.Config{})
 	check(err)

@@ -1,6 +1,0 @@
-// Package latest keeps the library among the requirements of this module.
-package latest
-
-import (
-	_ "naru.dev/naru"
-)
