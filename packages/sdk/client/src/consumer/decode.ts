@@ -8,17 +8,17 @@ import {
   DecompressionLimitError,
   isControl,
   isCrcValid,
-  RecordSlice,
   readBatchHeader,
   recordChunksOf,
+  recordRunsOf,
   type StoredRecord,
-  sliceChunksOf,
 } from '@naru/records'
 import { brokerError } from '../errors.ts'
 import { formatPartition, type TopicPartition } from '../partition-views.ts'
 import { type AbortedTransaction, AbortedTransactions } from './aborted-transactions.ts'
 import { type BatchRecord, DeserializationError, isDeserializerOutage } from './consumed.ts'
 import type { Deserializers } from './read-options.ts'
+import { wrapRun } from './wrapped-runs.ts'
 
 /** A batch with more records is delivered in parts, which bounds the time to decode each. */
 const maxDecodedRecords = 16_384
@@ -40,8 +40,8 @@ export interface BatchChunk extends Chunk {
 export interface DecodeOptions {
   /** Decoding fails with MESSAGE_TOO_LARGE at a batch that decompresses to more. */
   readonly maxBatchBytes?: number | undefined
-  /** Whether every record is a `RecordSlice`. */
-  readonly asSlices?: boolean | undefined
+  /** Whether the records are wrappers of runs (wrapped-runs.ts). */
+  readonly asRuns?: boolean | undefined
 }
 
 interface DecodePosition extends TopicPartition {
@@ -152,17 +152,11 @@ function approximateBytes(records: Chunk['records']): number {
   const framingBytes = 16
   let bytes = 0
   for (const record of records) {
-    bytes += framingBytes + payloadBytesOf(record)
+    bytes += framingBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
     for (const header of record.headers)
       bytes += framingBytes + header.key.length + (header.value?.length ?? 0)
   }
   return bytes
-}
-
-function payloadBytesOf(record: StoredRecord): number {
-  return record instanceof RecordSlice
-    ? record.keyEnd - record.keyStart + record.valueEnd - record.valueStart
-    : (record.key?.length ?? 0) + (record.value?.length ?? 0)
 }
 
 /** Describes a read in an error message. */
@@ -174,16 +168,21 @@ function* chunksOf(
   position: DecodePosition,
   batch: Buffer,
   header: BatchHeader,
-  { maxBatchBytes: maxBytes, asSlices }: DecodeOptions,
+  { maxBatchBytes: maxBytes, asRuns }: DecodeOptions,
 ): Generator<BatchChunk> {
   const { offset: fromOffset, stopOffset } = position
   const crossesStopOffset = stopOffset !== undefined && header.lastOffset >= stopOffset
   const limits = { fromOffset, maxRecords: maxDecodedRecords, maxBytes }
-  const decode = asSlices ? sliceChunksOf : recordChunksOf
   // Decoding rejects an unknown codec.
   const compression = compressionOf(header.attributes) as CompressionType
   try {
-    for (const all of decode(batch, header, limits)) {
+    const chunks = asRuns
+      ? recordRunsOf(batch, header, limits).map((run) => {
+          const count = crossesStopOffset ? run.indexOf(stopOffset) : run.length
+          return count > 0 ? [wrapRun(run.slice(0, count))] : []
+        })
+      : recordChunksOf(batch, header, limits)
+    for (const all of chunks) {
       const records = crossesStopOffset ? all.filter(({ offset }) => offset < stopOffset) : all
       if (records.length > 0) yield { records, leaderEpoch: header.leaderEpoch, compression }
     }

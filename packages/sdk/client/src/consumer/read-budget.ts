@@ -1,4 +1,5 @@
-import { RecordSlice, type StoredRecord } from '@naru/records'
+import type { StoredRecord } from '@naru/records'
+import { runOf } from './wrapped-runs.ts'
 
 /** A value, and the memory that it holds until it is disposed of. */
 export interface Budgeted<T> extends Disposable {
@@ -40,8 +41,8 @@ export function retainedBytes(records: readonly StoredRecord[], fetched: Buffer)
     bytes += counted.byteLength
   }
   for (const record of records) {
-    bytes += objectBytes
-    count(record instanceof RecordSlice ? record.bytes : (record.value ?? record.key))
+    bytes += objectBytes + (runOf(record)?.rows.byteLength ?? 0)
+    count(record.value ?? record.key)
     for (const header of record.headers) {
       bytes += objectBytes + header.key.length
       count(header.value)

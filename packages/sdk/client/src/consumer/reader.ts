@@ -36,7 +36,7 @@ export interface PollLimits {
 export const pollRules: Rules<PollLimits> = { maxRecords: is.limit, maxBytes: is.number(0) }
 export const pollDefaults = { maxRecords: 10_000, maxBytes: 16 << 20 }
 
-type ReaderOptions<K, V> = FetcherOptions & Deserializers<K, V> & Pick<DecodeOptions, 'asSlices'>
+type ReaderOptions<K, V> = FetcherOptions & Deserializers<K, V> & Pick<DecodeOptions, 'asRuns'>
 
 interface Decoding<K, V> {
   readonly chunks: Iterator<Chunk<K, V> | Promise<void>, undefined>
@@ -173,12 +173,12 @@ export class Reader<K, V> implements AsyncDisposable {
     let decoding = this.#decodings.get(fetch)
     if (decoding === undefined) {
       const { cursor, bytes, aborted } = fetch
-      const { budget, asSlices } = this.#options
+      const { budget, asRuns } = this.#options
       cursor.trailer = trailerOf(bytes, aborted, cursor.trailer) ?? cursor.trailer
       const decode = budget === undefined ? decodeChunks : decodeMergedChunks
       const stored = decode(cursor, bytes, aborted, {
         maxBatchBytes: budget?.maxBatchBytes,
-        asSlices,
+        asRuns,
       })
       decoding = { chunks: deserializeChunks(cursor, stored, this.#options), current: undefined }
       this.#decodings.set(fetch, decoding)

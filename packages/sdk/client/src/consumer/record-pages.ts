@@ -3,8 +3,9 @@ import { max } from '@naru/base'
 import type { StoredRecord } from '@naru/records'
 import type { TopicPartition } from '../partition-views.ts'
 import type { AbortedTransaction } from './aborted-transactions.ts'
-import { decodeChunks } from './decode.ts'
+import { type DecodeOptions, decodeChunks } from './decode.ts'
 import { type ReadBudget, retainedBytes } from './read-budget.ts'
+import { runOf } from './wrapped-runs.ts'
 
 /** All visible records between the previous page and `nextOffset`. There may be none. */
 export interface RecordPage {
@@ -24,7 +25,7 @@ interface Start extends TopicPartition {
   readonly offset: bigint
 }
 
-interface PageLimits {
+interface PageLimits extends Pick<DecodeOptions, 'asRuns'> {
   readonly maxBytes: number
   readonly budget: ReadBudget
 }
@@ -49,17 +50,19 @@ export function pageDecoder(from: Start, fetched: EncodedRecords, limits: PageLi
 function* decodePages(
   from: Start,
   { batches, aborted, nextOffset }: EncodedRecords,
-  { maxBytes, budget }: PageLimits,
+  { maxBytes, budget, asRuns }: PageLimits,
 ): Generator<RecordPage, RecordPage> {
   const cursor = { ...from, stopOffset: nextOffset }
   const records: StoredRecord[] = []
+  const options = { maxBatchBytes: budget.maxBatchBytes, asRuns }
   let bytes = 0
   try {
-    for (const chunk of decodeChunks(cursor, batches, aborted, budget)) {
+    for (const chunk of decodeChunks(cursor, batches, aborted, options)) {
       for (const record of chunk.records) {
         const size = sizeOf(record)
         if (bytes + size > maxBytes && records.length > 0) {
-          yield { records: records.splice(0), nextOffset: record.offset }
+          const firstOffset = runOf(record)?.offsetAt(0) ?? record.offset
+          yield { records: records.splice(0), nextOffset: firstOffset }
           bytes = 0
         }
         bytes += size
@@ -74,9 +77,10 @@ function* decodePages(
   return { records, nextOffset }
 }
 
-function sizeOf({ key, value, headers }: StoredRecord): number {
+function sizeOf(record: StoredRecord): number {
+  const { key, value, headers } = record
   return [{ key, value }, ...headers].reduce(
     (sum, part) => sum + overheadBytes + (part.key?.length ?? 0) + (part.value?.length ?? 0),
-    0,
+    overheadBytes * ((runOf(record)?.length ?? 1) - 1),
   )
 }

@@ -18,7 +18,7 @@ import { resolvePosition } from '../offsets.ts'
 import type { TopicPartition } from '../partition-views.ts'
 import type { TopicView } from '../topic-view.ts'
 import { checkOptions, is, type Rules } from '../validation.ts'
-import { readOperation } from './decode.ts'
+import { type DecodeOptions, readOperation } from './decode.ts'
 import { fetchRequest } from './fetch-session.ts'
 import { positionAfter } from './fetch-state.ts'
 import { GapError } from './gap.ts'
@@ -86,6 +86,7 @@ export async function fetchOnce(
   cluster: Cluster,
   from: FetchFrom,
   limits: FetchLimits,
+  { asRuns }: Pick<DecodeOptions, 'asRuns'> = {},
 ): Promise<FetchedRecords> {
   const { maxBytes = defaultMaxBytes, budget = unlimitedBudget } = checkOptions(
     'fetch',
@@ -97,7 +98,7 @@ export async function fetchOnce(
     ({ batches }) => batches.length,
   )
   const { highWatermark, lastStableOffset, logStartOffset } = fetched.value
-  const nextPage = pageDecoder(from, fetched.value, { maxBytes, budget })
+  const nextPage = pageDecoder(from, fetched.value, { maxBytes, budget, asRuns })
   return { ...(await nextPage()), highWatermark, lastStableOffset, logStartOffset }
 }
 

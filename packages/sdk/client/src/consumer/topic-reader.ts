@@ -15,7 +15,7 @@ import {
   resolveStart,
 } from '../offsets.ts'
 import { Assignment, type PartitionPosition, pastMarkers } from './assignment.ts'
-import { readOperation } from './decode.ts'
+import { type DecodeOptions, readOperation } from './decode.ts'
 import { type Gap, GapError, type OpenTransaction, stopAtGap } from './gap.ts'
 import { defaultMaxIdleWaitMs, type FetchOptions, isolationOf } from './read-options.ts'
 import { advance, batchOf, type PendingRecords, Reader } from './reader.ts'
@@ -31,6 +31,7 @@ import {
 
 export interface TopicReaderOptions
   extends Omit<FetchOptions, 'onOpenTransaction'>,
+    Pick<DecodeOptions, 'asRuns'>,
     PartitionSelection {
   readonly topic: string
   /** The cursor to resume at, or empty to start at `from`. */

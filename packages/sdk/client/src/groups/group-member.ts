@@ -78,7 +78,7 @@ export type GroupSettings<K, V> = GroupConsumerOptions<K, V> &
   Required<Pick<GroupConsumerOptions, keyof typeof groupDefaults>> & {
     readonly topics: readonly string[] | RegExp
     readonly host?: MemberHost
-    readonly asSlices?: boolean
+    readonly asRuns?: boolean
   }
 
 /** Applies the defaults to options that were checked. */

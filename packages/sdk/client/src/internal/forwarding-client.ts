@@ -5,6 +5,12 @@ import { listGroupsLazily } from '../admin/list-groups.ts'
 import { Client } from '../client.ts'
 import { Cluster } from '../cluster.ts'
 import { type ConnectOptions, resolveOptions } from '../connect.ts'
+import {
+  type FetchedRecords,
+  type FetchFrom,
+  type FetchLimits,
+  fetchOnce,
+} from '../consumer/single-fetch.ts'
 import type { LocalAppend } from '../encoded-batch.ts'
 import { type GroupConsumerOptions, resolveGroupSettings } from '../groups/group-member.ts'
 import type { SubscribeOptions } from '../groups/group-record.ts'
@@ -41,14 +47,19 @@ export class ForwardingClient extends Client {
     this.#cluster = cluster
   }
 
-  /** Joins a consumer group, whose records are `RecordSlice`s. The caller must call `leave`. */
+  /** Joins a consumer group, whose records are wrappers of runs. The caller must call `leave`. */
   joinGroup(
     topics: readonly string[],
     options: GroupConsumerOptions & SubscribeOptions,
     host: MemberHost,
   ): GroupSession<Buffer, Buffer> {
     const settings = resolveGroupSettings(topics, { ...options, protocol: 'consumer' })
-    return new GroupSession(this.#cluster, { ...settings, host, asSlices: true })
+    return new GroupSession(this.#cluster, { ...settings, host, asRuns: true })
+  }
+
+  /** Like `fetch`, but the records are wrappers of runs, and `maxBytes` does not divide a run. */
+  fetchRuns(from: FetchFrom, limits: FetchLimits, signal: AbortSignal): Promise<FetchedRecords> {
+    return fetchOnce(this.#cluster.withSignal(signal), from, limits, { asRuns: true })
   }
 
   /** The groups of all brokers, unsorted. They can be iterated once, which decodes them. */

@@ -3,8 +3,9 @@
  * process with many consumers can thus decide when to spend the memory and time for each batch.
  */
 import { kafkaErrors } from '@naru/model'
-import { batchesOf, lastOffsetAt, leaderEpochAt } from '@naru/records'
+import { batchesOf, lastOffsetAt, leaderEpochAt, recordRunsOf } from '@naru/records'
 import { retainedBytes } from '../consumer/read-budget.ts'
+import { type RunWrapper, wrapRun } from '../consumer/wrapped-runs.ts'
 import { brokerError } from '../errors.ts'
 import { type AcquiredRange, decodeAcquisition, type OffsetRange } from './acquired-records.ts'
 import type { RecordLock } from './record-lock.ts'
@@ -78,14 +79,19 @@ export class AcquiredBatch {
   }
 
   /**
-   * Returns the records that are still locked. Call it once.
+   * Returns the records that are still locked, each as the wrapper of a run. Call it once.
    *
    * @throws NaruError if the batch is corrupt, or decompresses to more than `maxBytes`.
    */
   decode(maxBytes?: number): DecodedBatch {
     const session = this.#session
     const lockOf = (offset: bigint) => this.#locks.get(offset) as RecordLock
-    const { records, gaps, unreadable } = decodeAcquisition(this.#bytes, this.#ranges, maxBytes)
+    const { records, gaps, unreadable } = decodeAcquisition(
+      this.#bytes,
+      this.#ranges,
+      maxBytes,
+      wrapEach,
+    )
     for (const { firstOffset, reason: message } of unreadable)
       throw brokerError(kafkaErrors.INVALID_RECORD, `read ${lockOf(firstOffset).name}`, { message })
     // If one of these acknowledgements fails, its offset is acquired again.
@@ -99,6 +105,11 @@ export class AcquiredBatch {
     const stored = held.map(({ record }) => record)
     return { records: held, sizeBytes: retainedBytes(stored, this.#bytes) }
   }
+}
+
+function* wrapEach(...args: Parameters<typeof recordRunsOf>): Generator<RunWrapper[]> {
+  for (const run of recordRunsOf(...args))
+    yield Array.from({ length: run.length }, (_, index) => wrapRun(run.slice(index, index + 1)))
 }
 
 /** `Iterator.find` would close the iterator. */

@@ -35,6 +35,9 @@ export function decodeAcquisition(
   bytes: Buffer,
   acquired: readonly AcquiredRange[],
   maxBatchBytes?: number,
+  chunksOf: (
+    ...args: Parameters<typeof recordChunksOf>
+  ) => Iterable<Iterable<StoredRecord>> = recordChunksOf,
 ): Acquisition {
   const result: Acquisition = { records: [], gaps: [], unreadable: [] }
   // The offsets that are not accounted for yet, with the lowest range last.
@@ -51,7 +54,7 @@ export function decodeAcquisition(
       else next.firstOffset = endOffset
     }
   }
-  const takeRecords = (chunks: Iterable<StoredRecord[]>) => {
+  const takeRecords = (chunks: Iterable<Iterable<StoredRecord>>) => {
     for (const chunk of chunks) {
       for (const record of chunk) {
         takeBefore(record.offset)
@@ -71,7 +74,7 @@ export function decodeAcquisition(
     try {
       if (!isCrcValid(batch, 0, batch.length)) throw new Error(kafkaErrors.CORRUPT_MESSAGE.message)
       const limits = { fromOffset, maxRecords: chunkRecords, maxBytes: maxBatchBytes }
-      if (!isControl(header.attributes)) takeRecords(recordChunksOf(batch, header, limits))
+      if (!isControl(header.attributes)) takeRecords(chunksOf(batch, header, limits))
       takeBefore(header.lastOffset + 1n)
     } catch (error) {
       takeBefore(header.lastOffset + 1n, (error as Error).message)

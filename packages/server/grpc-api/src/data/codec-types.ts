@@ -3,7 +3,7 @@
  * 64-bit integers as bigints. All other fields have their generated types.
  */
 import type * as v1 from '@naru/proto/v1'
-import type { StoredRecord } from '@naru/records'
+import type { RecordFields } from './encoded-records.ts'
 import type { ProducerRecord } from './record-kind.ts'
 import type { WriteMessage } from './write-options.ts'
 
@@ -12,7 +12,8 @@ type With<Message, Fields> = {
   [Name in keyof Message]: Name extends keyof Fields ? Fields[Name] : Message[Name]
 }
 type WithProducerRecords = { records: readonly ProducerRecord[] }
-type WithStoredRecords = { records: readonly StoredRecord[] }
+/** A response whose records are encoded already. */
+type WithEncodedRecords<Message> = Omit<Message, keyof RecordFields> & RecordFields
 
 export type ProduceRequest = With<v1.ProduceRequest, WithProducerRecords & WriteMessage> & {
   /**
@@ -27,26 +28,24 @@ export type RecordError = v1.RecordError
 export type ProduceResponse = With<v1.ProduceResponse, { records: readonly RecordMetadata[] }>
 
 export type FetchResponse = With<
-  v1.FetchResponse,
-  WithStoredRecords &
-    Record<'nextOffset' | 'highWatermark' | 'logStartOffset' | 'lastStableOffset', bigint>
+  WithEncodedRecords<v1.FetchResponse>,
+  Record<'nextOffset' | 'highWatermark' | 'logStartOffset' | 'lastStableOffset', bigint>
 >
 
-export type PartitionRecords = With<v1.PartitionRecords, WithStoredRecords>
+export type PartitionRecords = WithEncodedRecords<v1.PartitionRecords>
 export type TailResponse = Partial<With<v1.TailResponse, { batch: PartitionRecords }>> &
   Pick<v1.TailResponse, 'cursor'>
 
 export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
 export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>
 export type ConsumeRequest = With<v1.ConsumeRequest, { processed: Processed }>
-/** `records` is a slice of `EncodedRecords`. */
 export type ConsumedBatch = With<
-  v1.ConsumedBatch,
-  { records: Buffer; member: MemberEpoch | undefined }
+  WithEncodedRecords<v1.ConsumedBatch>,
+  { member: MemberEpoch | undefined }
 >
 export type ConsumeResponse = With<v1.ConsumeResponse, { batch: ConsumedBatch }>
 
-export type Delivery = With<v1.Delivery, { id: bigint; record: StoredRecord }>
+export type Delivery = With<v1.Delivery, { id: bigint; record: Buffer }>
 export type Deliveries = With<v1.Deliveries, { deliveries: readonly Delivery[] }>
 export type ReceiveResponse = With<v1.ReceiveResponse, { batch: Deliveries }>
 

@@ -3,7 +3,7 @@
  * lifetime of the stream.
  */
 
-import type { Clock } from '@naru/base'
+import type { Clock, TimeSlicer } from '@naru/base'
 import type { GroupConsumerOptions } from '@naru/client'
 import { isError, type KafkaError } from '@naru/model'
 import type { ConsumeStart } from '@naru/proto/v1'
@@ -13,17 +13,22 @@ import type { LocalMetadata } from '../calls/local-metadata.ts'
 import { invalidField } from '../calls/rejection.ts'
 import { shutdownError } from '../calls/stream-call.ts'
 import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
+import { parseEncoding } from './encoded-records.ts'
 import { parseIsolation, parsePosition } from './position.ts'
+import { recordFields } from './record-codecs.ts'
 import { StreamMember } from './stream-member.ts'
 import { SubscribedTopics } from './subscribed-topics.ts'
 import { lookupSubscription, processingTimeoutMsOf, validateSubscription } from './subscription.ts'
 
 const maxCreditRecords = 1_000_000
+/** Bounds the backlog of a fast client that slows down, and reads no frames while it works. */
+const maxAdaptiveRecords = 2_000
 /** After a broker failure, the records of up to this interval are delivered again. */
 const autoCommitIntervalMs = 1_000
 
 interface ConsumePorts {
   readonly clock: Clock
+  readonly slicer: TimeSlicer
   readonly metadata: LocalMetadata
   /** The member buffers about this much per broker, and half as much behind its send windows. */
   readonly fetchMaxBytes: number
@@ -32,7 +37,7 @@ interface ConsumePorts {
 export async function consume(
   stream: BidiStream<ConsumeRequest, ConsumeResponse>,
   start: ConsumeStart | undefined,
-  { clock, metadata, fetchMaxBytes }: ConsumePorts,
+  { clock, slicer, metadata, fetchMaxBytes }: ConsumePorts,
 ): Promise<KafkaError | undefined> {
   if (start === undefined)
     return invalidField('start', 'The first message of the stream must be start')
@@ -42,10 +47,12 @@ export async function consume(
     'earliest',
   )
   const isolationLevel = parseIsolation(start.isolationLevel, 'start.isolation_level')
+  const encoding = parseEncoding(start.recordFormat, recordFields.consume, 'start.record_format')
   const invalid = validateSubscription(start, maxCreditRecords)
   if (invalid !== undefined) return invalid
   if (isError(autoOffsetReset)) return autoOffsetReset
   if (isError(isolationLevel)) return isolationLevel
+  if (isError(encoding)) return encoding
   const { caller, signal, budget } = stream
   using sender = new KeepaliveSender(stream, clock, { idle: {} }).start()
   await sender.send({ idle: {} })
@@ -54,9 +61,12 @@ export async function consume(
   if (signal.aborted) return undefined
   const member = new StreamMember(caller.client, {
     clock,
+    slicer,
+    encoding,
     stream: { ...stream, send: (frame) => sender.send(frame) },
     topics: new SubscribedTopics(start.topics, metadata.image),
     creditRecords: start.creditRecords || undefined,
+    maxAdaptiveRecords: encoding.isPacked ? Infinity : maxAdaptiveRecords,
     windowBytes: 4 * fetchMaxBytes,
     queueBytes: fetchMaxBytes / 2,
     consumer: {

@@ -1,4 +1,4 @@
-import type { Clock } from '@naru/base'
+import { type Clock, TimeSlicer } from '@naru/base'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { Service } from '../calls/service.ts'
 import { commitOffsets } from './commit-offsets.ts'
@@ -18,18 +18,18 @@ export function consumerService(
 ): Service<'naru.v1.ConsumerService', typeof consumerCodecs> {
   const { image, isCurrent } = metadata
   const readers = new StreamQuota(limits, readerBytes)
+  const slicer = new TimeSlicer(clock)
   return {
     name: 'naru.v1.ConsumerService',
     unary: {
-      Fetch: (request, { caller, signal, budget }) =>
-        fetch(caller.reader.withSignal(signal), image, request, budget),
+      Fetch: (request, context) => fetch(request, context, { image, slicer }),
       CommitOffsets: (request, { caller, signal }) =>
         commitOffsets(caller.client.withSignal(signal), request),
     },
     streams: {
       Tail: (request, { caller, signal, budget }) =>
         readers.runStream(caller, (fetchMaxBytes) =>
-          tail({ client: caller.client, clock }, request, {
+          tail({ client: caller.client, clock, slicer }, request, {
             signal,
             fetchMaxBytes,
             budget,
@@ -42,7 +42,7 @@ export function consumerService(
         // The first message carries what the pipeline authorizes.
         const start = (await stream.frames.next()).value?.start
         return readers.run(stream.caller, (fetchMaxBytes) =>
-          consume(stream, start, { clock, metadata, fetchMaxBytes }),
+          consume(stream, start, { clock, slicer, metadata, fetchMaxBytes }),
         )
       },
     },

@@ -1,135 +1,116 @@
 /**
- * Copies stored records into the wire format of `ConsumedBatch.records`. One event loop does this
- * for every record of a `Consume` stream, so it limits the stream's speed. The bytes are those that
- * `recordKind` writes, at about a third of the cost of decoding and encoding each record.
+ * Encodes stored records for `Consume`, `Tail`, `Fetch` and `Receive`. One event loop does this for
+ * every record that a stream reads, so it works on runs, and allocates nothing per record.
  */
-import type { RecordSlice } from '@naru/records'
-import { varintSize, WireWriter } from '@naru/rpc'
-import { headersSize, recordKind, tags, writeHeaders } from './record-kind.ts'
+import { runSliced } from '@naru/async'
+import { firstIndexWhere, type TimeSlicer } from '@naru/base'
+import type { Result } from '@naru/model'
+import type { RecordFormat } from '@naru/proto/v1'
+import { type RecordRun, runColumns, runRowSize } from '@naru/records'
+import { invalidField } from '../calls/rejection.ts'
+import { indexRowBytes, type PackedRecords, packRuns, slicePacked } from './packed-records.ts'
+import { writeRecordMessages } from './record-messages.ts'
 
-/** The tag of the field `ConsumedBatch.records`. */
-const recordsTag = (3 << 3) | recordKind.wireType
-/** Up to this size, a loop copies faster than a call into Node. */
-const maxLoopBytes = 24
-/** The range of four varint bytes. Larger values need division, since shifts are 32-bit. */
-const highUnit = 2 ** 28
+/** The fields of a response that carry its records. One of them is set. */
+export interface RecordFields {
+  /** Encoded `Record` fields, with their tags. */
+  readonly records?: Buffer
+  readonly packed?: PackedRecords
+}
 
-/** Unlike decoded records, these keep no fetch response alive, and any run can be sent as it is. */
+/** Unlike runs, these keep no fetch response alive, and any range can be sent. */
 export interface EncodedRecords {
-  readonly bytes: Buffer
-  /** Where each record ends in `bytes`. */
-  readonly ends: readonly number[]
   readonly firstOffset: bigint
   /** The distance of each record's offset from `firstOffset`. */
-  readonly offsetDeltas: readonly number[]
+  readonly offsetDeltas: Int32Array
+  slice(from?: number, to?: number): RecordFields
 }
 
 export interface EncodeLimits {
   readonly maxRecords: number
+  /** Counts the records as they are stored, uncompressed, and `recordOverheadBytes` for each. */
   readonly maxBytes: number
   /** Whether the first record may exceed `maxBytes`. */
   readonly allowsOversized: boolean
 }
 
-/** Encodes as many records from index `from` on as the limits allow. Undefined if that is none. */
-export function encodeRecords(
-  records: readonly RecordSlice[],
-  from: number,
-  { maxRecords, maxBytes, allowsOversized }: EncodeLimits,
-): EncodedRecords | undefined {
-  const first = records[from] as RecordSlice
-  const ends: number[] = []
-  const offsetDeltas: number[] = []
-  let size = 0
-  for (let index = from; index < records.length && ends.length < maxRecords; index++) {
-    const record = records[index] as RecordSlice
-    const end =
-      size + 1 + (isPlain(record) ? delimitedSize(sizeOf(record)) : recordKind.size(record))
-    if (end > maxBytes && !(allowsOversized && index === from)) break
-    size = end
-    ends.push(end)
-    const delta = record.safeOffset - first.safeOffset
-    offsetDeltas.push(Number.isNaN(delta) ? Number(record.offset - first.offset) : delta)
+export interface Encoding {
+  readonly isPacked: boolean
+  /** The number of the field for `Record` messages in the response. */
+  readonly recordsField: number
+}
+
+/** Covers a record's row in a packed index, or the fields that a message has besides its content. */
+export const recordOverheadBytes = indexRowBytes
+/** The size of the records in one message. Small, so that a slow reader makes steady progress. */
+export const messageBytes = 128 << 10
+const maxOffsetDelta = 2n ** 31n - 1n
+
+export function parseEncoding(
+  format: RecordFormat,
+  recordsField: number,
+  field = 'record_format',
+): Result<Encoding> {
+  const isPacked = format === 'RECORD_FORMAT_PACKED'
+  if (isPacked || format === 'RECORD_FORMAT_UNSPECIFIED') return { isPacked, recordsField }
+  return invalidField(field, `${field} must be RECORD_FORMAT_PACKED or unset, got ${format}`)
+}
+
+/** Removes as many records from the start of `runs` as the limits allow, and returns them. */
+export function takeRuns(runs: RecordRun[], limits: EncodeLimits): RecordRun[] {
+  const taken: RecordRun[] = []
+  const endOffset = (runs[0]?.offsetAt(0) ?? 0n) + maxOffsetDelta
+  let { maxRecords, maxBytes } = limits
+  for (let [run] = runs; run !== undefined; [run] = runs) {
+    const { length } = run
+    const exceeds = (last: number) =>
+      last + 1 > maxRecords || sizeOf(run, last + 1) > maxBytes || run.offsetAt(last) > endOffset
+    const minimum = limits.allowsOversized && taken.length === 0 ? 1 : 0
+    const count = exceeds(length - 1) ? Math.max(minimum, firstIndexWhere(length, exceeds)) : length
+    if (count > 0) taken.push(run.slice(0, count))
+    if (count < length) {
+      runs[0] = run.slice(count)
+      break
+    }
+    runs.shift()
+    maxRecords -= count
+    maxBytes -= sizeOf(run, count)
   }
-  if (size === 0) return undefined
-  const writer = new WireWriter(Buffer.allocUnsafe(size))
-  let start = 0
-  for (let index = 0; index < ends.length; index++) {
-    writeRecord(writer, start, ends[index] as number, records[from + index] as RecordSlice)
-    start = ends[index] as number
+  return taken
+}
+
+/** Copies the result of `takeRuns`, which must not be empty. */
+export async function encodeRuns(
+  runs: readonly RecordRun[],
+  { isPacked, recordsField }: Encoding,
+  slicer: TimeSlicer,
+): Promise<EncodedRecords> {
+  const firstOffset = (runs[0] as RecordRun).offsetAt(0)
+  const offsetDeltas = offsetDeltasOf(runs, firstOffset)
+  const { length } = offsetDeltas
+  if (isPacked) {
+    const { packed, ends } = packRuns(runs, firstOffset, offsetDeltas)
+    const slice = (from = 0, to = length) => ({ packed: slicePacked(packed, ends, from, to) })
+    return { firstOffset, offsetDeltas, slice }
   }
-  return { bytes: writer.buffer, ends, firstOffset: first.offset, offsetDeltas }
+  const { bytes, ends } = await runSliced(writeRecordMessages(runs, length, recordsField), slicer)
+  const slice = (from = 0, to = length) => ({
+    records: bytes.subarray(ends[from - 1] ?? 0, ends[to - 1]),
+  })
+  return { firstOffset, offsetDeltas, slice }
 }
 
-/** Whether the offset and the timestamp can be written without a bigint. */
-function isPlain({ safeOffset, safeTimestamp }: RecordSlice): boolean {
-  return safeOffset >= 0 && safeTimestamp >= 0
+function sizeOf(run: RecordRun, count: number): number {
+  return run.cell(count - 1, 'end') - run.cell(0, 'start') + count * recordOverheadBytes
 }
 
-function sizeOf(record: RecordSlice): number {
-  const numbers = 2 + varintSize(record.safeOffset) + varintSize(record.safeTimestamp)
-  const key = rangeSize(record.keyStart, record.keyEnd)
-  const value = rangeSize(record.valueStart, record.valueEnd)
-  return numbers + key + value + headersSize(record.headers)
-}
-
-/** Includes the tag. An absent field has size 0. */
-function rangeSize(start: number, end: number): number {
-  return start < 0 ? 0 : 1 + delimitedSize(end - start)
-}
-
-function delimitedSize(size: number): number {
-  return varintSize(size) + size
-}
-
-/** Writes forward from `start`. `writer`, which writes backward from `end`, adds the rare parts. */
-function writeRecord(writer: WireWriter, start: number, end: number, record: RecordSlice): void {
-  const { buffer } = writer
-  buffer[start] = recordsTag
-  writer.position = end
-  if (!isPlain(record)) {
-    recordKind.write(writer, record)
-    return
+function offsetDeltasOf(runs: readonly RecordRun[], firstOffset: bigint): Int32Array {
+  const deltas = new Int32Array(runs.reduce((sum, { length }) => sum + length, 0))
+  let position = 0
+  for (const { baseOffset, rows } of runs) {
+    const base = Number(baseOffset - firstOffset)
+    for (let row = runColumns.offsetDelta; row < rows.length; row += runRowSize)
+      deltas[position++] = base + (rows[row] as number)
   }
-  let position = writeVarint(buffer, start + 1, sizeOf(record))
-  buffer[position++] = tags.offset
-  position = writeVarlong(buffer, position, record.safeOffset)
-  buffer[position++] = tags.timestamp
-  position = writeVarlong(buffer, position, record.safeTimestamp)
-  position = writeRange(buffer, position, tags.key, record.bytes, record.keyStart, record.keyEnd)
-  writeRange(buffer, position, tags.value, record.bytes, record.valueStart, record.valueEnd)
-  writeHeaders(writer, record.headers)
-}
-
-/** Like the following functions, returns the position after what it has written. */
-function writeRange(
-  buffer: Buffer,
-  from: number,
-  tag: number,
-  source: Buffer,
-  start: number,
-  end: number,
-): number {
-  if (start < 0) return from
-  buffer[from] = tag
-  let position = writeVarint(buffer, from + 1, end - start)
-  if (end - start > maxLoopBytes) return position + source.copy(buffer, position, start, end)
-  for (let index = start; index < end; index++) buffer[position++] = source[index] as number
-  return position
-}
-
-function writeVarint(buffer: Buffer, from: number, value: number): number {
-  let position = from
-  let rest = value
-  for (; rest >= 0x80; rest >>>= 7) buffer[position++] = rest | 0x80
-  buffer[position++] = rest
-  return position
-}
-
-function writeVarlong(buffer: Buffer, from: number, value: number): number {
-  if (value < highUnit) return writeVarint(buffer, from, value | 0)
-  const high = Math.floor(value / highUnit)
-  const low = (value - high * highUnit) | 0
-  for (let index = 0; index < 4; index++) buffer[from + index] = (low >>> (7 * index)) | 0x80
-  return writeVarint(buffer, from + 4, high | 0)
+  return deltas
 }

@@ -1,23 +1,27 @@
 /** `Fetch`: reads the records of one partition, starting at an offset. */
-import type { Client } from '@naru/client'
-import type { ReadBudget } from '@naru/client/internal'
+import type { TimeSlicer } from '@naru/base'
+import { unwrapRuns } from '@naru/client/internal'
 import type { MetadataImage } from '@naru/metadata'
-import { isError } from '@naru/model'
+import { isError, type Result } from '@naru/model'
 import type { FetchRequest } from '@naru/proto/v1'
 import { lookupTopic, validatePartitions } from '../calls/local-metadata.ts'
 import { millisecondsOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
+import type { CallContext } from '../calls/unary-call.ts'
+import type { FetchResponse } from './codec-types.ts'
+import { encodeRuns, parseEncoding, takeRuns } from './encoded-records.ts'
 import { parseIsolation } from './position.ts'
+import { recordFields } from './record-codecs.ts'
 
+const defaultFetchBytes = 1 << 20
 const maxFetchBytes = 16 << 20
 const maxWaitMs = 30_000
 
 export async function fetch(
-  client: Client,
-  image: MetadataImage,
   request: FetchRequest,
-  budget: ReadBudget,
-) {
+  { caller, signal, budget }: CallContext,
+  { image, slicer }: { readonly image: MetadataImage; readonly slicer: TimeSlicer },
+): Promise<Result<FetchResponse>> {
   const { topic, partition, maxBytes, maxWait } = request
   const offset = BigInt(request.offset)
   const topicImage = lookupTopic(image, topic, 'topic')
@@ -39,13 +43,17 @@ export async function fetch(
   }
   const isolationLevel = parseIsolation(request.isolationLevel)
   if (isError(isolationLevel)) return isolationLevel
-  return client.fetch(
+  const encoding = parseEncoding(request.recordFormat, recordFields.fetch)
+  if (isError(encoding)) return encoding
+  const limits = { maxBytes: maxBytes || defaultFetchBytes }
+  const { records, ...bounds } = await caller.reader.fetchRuns(
     { topic, partition, offset },
-    {
-      maxWaitMs: waitMs,
-      isolationLevel,
-      budget,
-      ...(maxBytes > 0 && { maxBytes }),
-    },
+    { ...limits, maxWaitMs: waitMs, isolationLevel, budget },
+    signal,
   )
+  const rest = unwrapRuns(records)
+  if (rest.length === 0) return bounds
+  const runs = takeRuns(rest, { ...limits, maxRecords: Infinity, allowsOversized: true })
+  const fields = (await encodeRuns(runs, encoding, slicer)).slice()
+  return { ...bounds, ...fields, nextOffset: rest[0]?.offsetAt(0) ?? bounds.nextOffset }
 }

@@ -4,7 +4,7 @@ import { isError, type Result } from '@naru/model'
 import { invalidField } from '../calls/rejection.ts'
 import type { ProduceRequest, ProduceResponse } from './codec-types.ts'
 import { failureOf, partialFailureOf, responseOf } from './produce-response.ts'
-import { validateRecords } from './record-message.ts'
+import { validateRecords } from './record-validation.ts'
 import { prepareWrite, type WritePorts } from './topic-write.ts'
 
 /** The bitmaps of a PartialWrite take 3.3 KiB of the 8 KiB that clients allow for trailers. */

@@ -8,13 +8,14 @@
  * *resumes* them.
  */
 import { SerialQueue } from '@naru/async'
-import type { Clock, MemoryPool } from '@naru/base'
-import type {
-  AcknowledgeType,
-  AcquiredBatch,
-  AcquiredRecord,
-  RecordIdentity,
-  ShareConsumer,
+import type { Clock, MemoryPool, TimeSlicer } from '@naru/base'
+import {
+  type AcknowledgeType,
+  type AcquiredBatch,
+  type AcquiredRecord,
+  type RecordIdentity,
+  type ShareConsumer,
+  unwrapRuns,
 } from '@naru/client/internal'
 import { isDeliveryTime, isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { Acknowledge, ReceiveRequest } from '@naru/proto/v1'
@@ -23,12 +24,14 @@ import type { BidiStream } from '../calls/duplex-call.ts'
 import { KeepaliveSender } from '../calls/keepalive-sender.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { Delivery, ReceiveResponse } from './codec-types.ts'
+import { encodeRuns, messageBytes, takeRuns } from './encoded-records.ts'
 import { QueueDeliveries } from './queue-deliveries.ts'
-import { chunkRecords } from './record-chunks.ts'
+import { recordFields } from './record-codecs.ts'
 import { formatRecordId } from './record-identity.ts'
 
 export interface QueueMemberOptions {
   readonly clock: Clock
+  readonly slicer: TimeSlicer
   readonly memory: MemoryPool
   readonly groupId: string
   /** The client's `member_id`, which its streams have in common. */
@@ -49,6 +52,8 @@ const acknowledgeTypes: Readonly<Partial<Record<string, AcknowledgeType>>> = {
   ACKNOWLEDGE_TYPE_RELEASE: 'release',
   ACKNOWLEDGE_TYPE_REJECT: 'reject',
 }
+const encoding = { isPacked: false, recordsField: recordFields.delivery }
+const messageLimits = { maxRecords: Infinity, maxBytes: messageBytes, allowsOversized: true }
 /** Covers a long poll and the commit of the last acknowledgements. */
 const closeTimeoutMs = 10_000
 /** The shorter limit for a call that has already ended, because a stopping broker waits for it. */
@@ -245,13 +250,23 @@ export class QueueMember {
   async #send(acquired: readonly AcquiredRecord[], leaderEpoch: number): Promise<void> {
     if (this.#isClosing) return
     // All timeouts start before the send, so they also expire if the client has stopped reading.
-    const deliveries = acquired.map((entry): Delivery => {
+    const deliveries = acquired.map((entry): Omit<Delivery, 'record'> => {
       const { topic, topicId, partition, deliveryCount, record } = entry
       const id = BigInt(this.#deliveries.add(entry))
       const recordId = formatRecordId({ topicId, leaderEpoch, partition, offset: record.offset })
-      return { id, topic, partition, deliveryCount, record, recordId }
+      return { id, topic, partition, deliveryCount, recordId }
     })
-    for (const { records } of chunkRecords(acquired.map(({ record }) => record)))
-      await this.#sender.send({ batch: { deliveries: deliveries.splice(0, records.length) } })
+    const rest = unwrapRuns(acquired.map(({ record }) => record))
+    while (rest.length > 0 && !this.#isClosing) {
+      const records = await encodeRuns(
+        takeRuns(rest, messageLimits),
+        encoding,
+        this.#options.slicer,
+      )
+      const sent = deliveries.splice(0, records.offsetDeltas.length).map((delivery, index) => {
+        return { ...delivery, record: records.slice(index, index + 1).records as Buffer }
+      })
+      await this.#sender.send({ batch: { deliveries: sent } })
+    }
   }
 }

@@ -1,4 +1,4 @@
-import type { Clock, MemoryPool } from '@naru/base'
+import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
 import type { RecordIdentity } from '@naru/client/internal'
 import type { TopicImage } from '@naru/metadata'
 import { isError, type Result } from '@naru/model'
@@ -25,6 +25,7 @@ export function queueService(
   limits: StreamLimits,
 ): Service<'naru.v1.QueueService', typeof queueCodecs> {
   const members = new StreamQuota(limits, memberBytes)
+  const slicer = new TimeSlicer(clock)
   return {
     name: 'naru.v1.QueueService',
     duplex: {
@@ -47,6 +48,7 @@ export function queueService(
           if (stream.signal.aborted) return undefined
           const member = new QueueMember(stream, {
             clock,
+            slicer,
             memory,
             groupId: start.group,
             instanceId: start.memberId || undefined,

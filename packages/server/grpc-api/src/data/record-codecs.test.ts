@@ -1,9 +1,7 @@
 import { Client, credentials, Server, ServerCredentials } from '@grpc/grpc-js'
 import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import { protoDirectory } from '@naru/proto'
-import { encodeBatch, readBatchHeader, sliceChunksOf } from '@naru/records'
 import { afterAll, expect, it } from 'vitest'
-import { encodeRecords } from './encoded-records.ts'
 import { consumerCodecs } from './record-codecs.ts'
 
 const definitions = loadSync('naru/v1/consumer.proto', {
@@ -30,23 +28,20 @@ it('decodes processed frames and leaves other frames to the default codec', () =
   expect(read({ commit: {} })).toBeUndefined()
 })
 
+it('a Tail message that is serialized keeps no records alive', () => {
+  const message = { batch: { topic: 't', partition: 0, records: Buffer.from('abc') }, cursor: '' }
+  expect(String(consumerCodecs.Tail.response(message))).toContain('abc')
+  expect(message.batch.records).toBeUndefined()
+})
+
 it('delivers messages intact although they are encoded into a reused buffer', async () => {
-  const limits = { maxRecords: 1, maxBytes: 0, allowsOversized: true }
   const batches = ['a', 'b', 'c'].map((letter, partition) => {
-    const value = Buffer.alloc(100_000, letter)
-    const stored = encodeBatch([{ timestamp: 1n, key: null, value, headers: [] }])
-    const [slices] = sliceChunksOf(stored, readBatchHeader(stored), {
-      fromOffset: 0n,
-      maxRecords: 1,
-    })
-    return {
-      batch: {
-        topic: 't',
-        partition,
-        origin: 'o',
-        records: encodeRecords(slices!, 0, limits)!.bytes,
-      },
+    const packed = {
+      baseOffset: 0n,
+      index: [Buffer.alloc(0)],
+      data: [Buffer.alloc(100_000, letter)],
     }
+    return { batch: { topic: 't', partition, origin: 'o', packed } }
   })
   const expected = ['a', 'b', 'c'].map((letter) => letter.repeat(100_000))
   const server = new Server()
@@ -71,6 +66,6 @@ it('delivers messages intact although they are encoded into a reused buffer', as
     Buffer.alloc(0),
   )
   const values: string[] = []
-  for await (const { batch } of call) values.push(String(batch.records[0].value))
+  for await (const { batch } of call) values.push(String(batch.packed.data))
   expect(values).toEqual(expected)
 })

@@ -7,7 +7,9 @@ import { crc32 } from 'node:zlib'
 import { BufferPool } from '@naru/base'
 import {
   bool,
+  bytes as bytesField,
   decoder,
+  encoded,
   encoder,
   int32,
   int32Kind,
@@ -18,12 +20,10 @@ import {
   optional,
   repeated,
   text,
-  varintSize,
-  WireWriter,
 } from '@naru/rpc'
 import type * as types from './codec-types.ts'
+import type { PackedRecords } from './packed-records.ts'
 import { recordKind } from './record-kind.ts'
-import { releasingRecords } from './sent-records.ts'
 
 const produceRequest = decoder<Omit<types.ProduceRequest, 'fingerprint'>>({
   topic: text(1),
@@ -64,18 +64,29 @@ const produceResponse = encoder<types.ProduceResponse>({
   errors: repeated(2, produceError),
 })
 
+/** The numbers of the fields that hold `Record` messages. */
+export const recordFields = { fetch: 1, tail: 3, consume: 3, delivery: 5 } as const
+
+const packedRecords = encoder<PackedRecords>({
+  baseOffset: int64(1),
+  index: bytesField(2),
+  data: bytesField(3),
+})
+
 const fetchResponse = encoder<types.FetchResponse>({
-  records: repeated(1, recordKind),
+  records: encoded(recordFields.fetch),
   nextOffset: int64(2),
   highWatermark: int64(3),
   logStartOffset: int64(4),
   lastStableOffset: int64(5),
+  packed: optional(6, packedRecords),
 })
 
 const partitionRecords = encoder<types.PartitionRecords>({
   topic: text(1),
   partition: int32(2),
-  records: repeated(3, recordKind),
+  records: encoded(recordFields.tail),
+  packed: optional(4, packedRecords),
 })
 
 /** The `TailResponse` variant that carries records. */
@@ -86,26 +97,20 @@ const tailResponse = encoder<Pick<types.TailResponse, 'batch' | 'cursor'>>({
 
 const memberEpoch = { memberId: text(1), epoch: int32(2) }
 
-const consumedHeader = encoder<Omit<types.ConsumedBatch, 'records'>>({
+const consumedBatch = encoder<types.ConsumedBatch>({
   topic: text(1),
   partition: int32(2),
+  records: encoded(recordFields.consume),
   member: optional(4, encoder<types.MemberEpoch>(memberEpoch)),
   origin: text(5),
   isWindowFull: bool(6),
+  packed: optional(7, packedRecords),
 })
 
-/** The `ConsumeResponse` variant that carries records, which are encoded already. */
-function encodeConsumedFrame(batch: types.ConsumedBatch): Buffer {
-  const header = consumedHeader.encode(batch, Buffer.allocUnsafe)
-  const size = header.length + batch.records.length
-  const writer = new WireWriter(bufferPool.allocate(1 + varintSize(size) + size))
-  writer.bytes(batch.records)
-  writer.bytes(header)
-  writer.varint(size)
-  writer.tag(2, consumedHeader.wireType)
-  bufferPool.release(writer.buffer)
-  return writer.buffer
-}
+/** The `ConsumeResponse` variant that carries records. */
+const consumedFrame = encoder<Pick<types.ConsumeResponse, 'batch'>>({
+  batch: optional(2, consumedBatch),
+})
 
 const partitionOffset = decoder<types.ProcessedOffset>({
   topic: text(1),
@@ -125,7 +130,7 @@ const delivery = encoder<types.Delivery>({
   topic: text(2),
   partition: int32(3),
   deliveryCount: int32(4),
-  record: optional(5, recordKind),
+  record: encoded(recordFields.delivery),
   recordId: text(6),
 })
 
@@ -174,24 +179,26 @@ export const producerCodecs = {
 export const consumerCodecs = {
   Fetch: { response: (response: types.FetchResponse) => encodePooled(fetchResponse, response) },
   Tail: {
-    response: releasingRecords(
-      (frame: types.TailResponse) => frame.batch && encodePooled(tailResponse, frame),
-    ),
+    response(frame: types.TailResponse) {
+      if (frame.batch === undefined) return undefined
+      const bytes = encodePooled(tailResponse, frame)
+      // The stream's suspended generators keep its last message alive, however long it is idle.
+      Object.assign(frame.batch, { records: undefined, packed: undefined })
+      return bytes
+    },
   },
   Consume: {
     request: (bytes: Buffer): types.ConsumeRequest | undefined => {
       const frame = processedFrame.decode(bytes)
       return frame.processed && frame
     },
-    response: ({ batch }: types.ConsumeResponse) => batch && encodeConsumedFrame(batch),
+    response: (frame: types.ConsumeResponse) => frame.batch && encodePooled(consumedFrame, frame),
   },
 }
 
 export const queueCodecs = {
   Receive: {
-    response: releasingRecords(
-      (frame: types.ReceiveResponse) => frame.batch && encodePooled(deliveriesFrame, frame),
-    ),
+    response: (frame: types.ReceiveResponse) => frame.batch && encodePooled(deliveriesFrame, frame),
   },
 }
 

@@ -1,7 +1,7 @@
-/** Converts between encoded `naru.v1.Record` messages and internal records. Per-record hot path. */
+/** Decodes the `naru.v1.Record` messages of a producer. Per-record hot path. */
 import { DecodeError } from '@naru/base'
-import type { RecordHeader, StoredRecord } from '@naru/records'
-import { int64Size, type Kind, varintSize, type WireReader, type WireWriter } from '@naru/rpc'
+import type { RecordHeader } from '@naru/records'
+import type { Kind, WireReader } from '@naru/rpc'
 
 /** A record as sent by a producer. */
 export interface ProducerRecord {
@@ -20,72 +20,13 @@ export const tags = {
   value: 0x22,
   header: 0x2a,
 } as const
-const headerTags = { name: 0x0a, value: 0x12 } as const
+export const headerTags = { name: 0x0a, value: 0x12 } as const
 
-export const recordKind: Kind<StoredRecord, ProducerRecord> = {
+export const recordKind: Kind<never, ProducerRecord> = {
   wireType: delimited,
-  size(record) {
-    const size = sizeOf(record)
-    return varintSize(size) + size
-  },
-  write(writer, { offset, timestamp, key, value, headers }) {
-    const { position: end } = writer
-    writeHeaders(writer, headers)
-    if (value !== null) writeBytes(writer, tags.value, value)
-    if (key !== null) writeBytes(writer, tags.key, key)
-    writer.int64(timestamp)
-    writer.varint(tags.timestamp)
-    writer.int64(offset)
-    writer.varint(tags.offset)
-    writer.length(end)
-  },
+  size: (never) => never,
+  write() {},
   read: (reader) => reader.delimited(() => readRecord(reader)),
-}
-
-function sizeOf({ offset, timestamp, key, value, headers }: StoredRecord): number {
-  const numbers = 2 + int64Size(offset) + int64Size(timestamp)
-  return numbers + bytesSize(key) + bytesSize(value) + headersSize(headers)
-}
-
-export function headersSize(headers: readonly RecordHeader[]): number {
-  let size = 0
-  for (const header of headers) {
-    const content = headerSize(header)
-    size += 1 + varintSize(content) + content
-  }
-  return size
-}
-
-function headerSize({ key, value }: RecordHeader): number {
-  const nameBytes = Buffer.byteLength(key)
-  return 1 + varintSize(nameBytes) + nameBytes + bytesSize(value)
-}
-
-/** Includes the tag. An absent value has size 0. */
-function bytesSize(value: Buffer | null): number {
-  return value === null ? 0 : 1 + varintSize(value.length) + value.length
-}
-
-export function writeHeaders(writer: WireWriter, headers: readonly RecordHeader[]): void {
-  for (let index = headers.length - 1; index >= 0; index--)
-    writeHeader(writer, headers[index] as RecordHeader)
-}
-
-function writeHeader(writer: WireWriter, { key, value }: RecordHeader): void {
-  const { position: end } = writer
-  if (value !== null) writeBytes(writer, headerTags.value, value)
-  const { position: nameEnd } = writer
-  writer.text(key)
-  writer.length(nameEnd)
-  writer.varint(headerTags.name)
-  writer.length(end)
-  writer.varint(tags.header)
-}
-
-function writeBytes(writer: WireWriter, tag: number, value: Buffer): void {
-  writer.bytes(value)
-  writer.varint(value.length)
-  writer.varint(tag)
 }
 
 function readRecord(reader: WireReader): ProducerRecord {

@@ -1,17 +1,24 @@
 import { SeededRandom } from '@naru/fakes'
-import { encodeBatch, readBatchHeader, sliceChunksOf } from '@naru/records'
 import { expect, it } from 'vitest'
-import { encodeRecords } from './encoded-records.ts'
-import { SendWindow } from './send-window.ts'
+import type { EncodedRecords } from './encoded-records.ts'
+import { StreamWindow } from './send-window.ts'
 
-/** A partition with an endless backlog, whose offsets have gaps. Each value is `<offset>`. */
-function partitionOf(partitionCount: number, creditRecords?: number) {
-  const window = new SendWindow({
+const windowBytes = 8 << 20
+let windowCount = 0
+
+function streamOf(partitionCount: number, creditRecords?: number) {
+  return new StreamWindow({
     creditRecords,
-    windowBytes: 8 << 20,
+    maxAdaptiveRecords: 2_000,
+    windowBytes,
     queueBytes: 1 << 20,
     partitionCount: () => partitionCount,
   })
+}
+
+/** A partition with an endless backlog, whose offsets have gaps. Each record names its offset. */
+function partitionOf(stream: StreamWindow, { name = `t-${windowCount++}`, recordBytes = 0 } = {}) {
+  const window = stream.open(name)
   const state = { window, nextOffset: 0n, acknowledged: 0n, send }
   const reservation = {
     deliver:
@@ -21,14 +28,15 @@ function partitionOf(partitionCount: number, creditRecords?: number) {
       },
   }
   function fill(): void {
-    const records = Array.from({ length: 50 }, (_, index) => {
-      const baseOffset = state.nextOffset + 2n * BigInt(index)
-      const value = Buffer.from(`<<${baseOffset}>>`)
-      const batch = encodeBatch([{ timestamp: 0n, key: null, value, headers: [] }], { baseOffset })
-      return [...sliceChunksOf(batch, readBatchHeader(batch), { fromOffset: 0n, maxRecords: 1 })]
-    }).flat(2)
-    const limits = { maxRecords: 50, maxBytes: Infinity, allowsOversized: false }
-    window.add(encodeRecords(records, 0, limits)!, reservation, '')
+    const firstOffset = state.nextOffset
+    const offsetDeltas = Int32Array.from({ length: 50 }, (_, index) => 2 * index)
+    const texts = Array.from(offsetDeltas, (delta) =>
+      `<<${firstOffset + BigInt(delta)}>>`.padEnd(recordBytes),
+    )
+    const slice: EncodedRecords['slice'] = (from, to) => {
+      return { records: Buffer.from(texts.slice(from, to).join('')) }
+    }
+    window.add({ firstOffset, offsetDeltas, slice }, reservation, '')
     state.nextOffset += 100n
   }
   /** Returns the offsets that the client finds in the messages. */
@@ -53,7 +61,8 @@ it.each([
 ])(
   'keeps about a second of work at a client with $recordMs ms per record and $partitions partitions',
   ({ recordMs, partitions }) => {
-    const all = Array.from({ length: partitions }, () => partitionOf(partitions))
+    const stream = streamOf(partitions)
+    const all = Array.from({ length: partitions }, () => partitionOf(stream))
     const inbox = all.flatMap((from) => from.send(0).map((offset) => ({ from, offset })))
     const backlogsMs: number[] = []
     for (let nowMs = recordMs; nowMs < 30_000; nowMs += recordMs) {
@@ -74,7 +83,7 @@ it.each([1, 2, 3, 4, 5])(
     const random = new SeededRandom(seed)
     const upTo = (limit: number) => 1 + (random.bytes(2).readUInt16BE() % limit)
     const credit = upTo(200)
-    const partition = partitionOf(1, credit)
+    const partition = partitionOf(streamOf(1, credit))
     const received: bigint[] = []
     for (let processed = 0; processed < 2_000;) {
       received.push(...partition.send(processed))
@@ -89,8 +98,32 @@ it.each([1, 2, 3, 4, 5])(
 )
 
 it('ignores an acknowledgement of records that it has not sent', () => {
-  const partition = partitionOf(1, 3)
+  const partition = partitionOf(streamOf(1, 3))
   expect(partition.send(0)).toEqual([0n, 2n, 4n])
   partition.window.markProcessed(1_000n, 1)
   expect([partition.acknowledged, partition.send(1)]).toEqual([0n, []])
+})
+
+it('lends a partition the bytes that the others leave, and keeps a share for each', () => {
+  const recordBytes = 1_000
+  const stream = streamOf(8, 1_000_000)
+  const bytesOf = (name: string) =>
+    partitionOf(stream, { name, recordBytes }).send(0).length * recordBytes
+  const share = expect.closeTo(windowBytes / 8, -5.5)
+  const all = expect.closeTo(windowBytes, -6)
+  expect([bytesOf('a'), bytesOf('b'), bytesOf('c')]).toEqual([all, share, share])
+  stream.close('b')
+  stream.close('c')
+  // As after a seek, whose earlier records are never acknowledged.
+  expect(bytesOf('a')).toEqual(all)
+})
+
+it('starts a partition with the room that the client has shown on another', () => {
+  const stream = streamOf(200)
+  const first = partitionOf(stream)
+  expect(partitionOf(stream).send(0)).toHaveLength(1)
+  for (let nowMs = 0; nowMs < 10; nowMs++)
+    first.window.markProcessed(first.send(nowMs).at(-1)! + 1n, nowMs + 1)
+  expect(partitionOf(stream).send(10)).toHaveLength(1_999)
+  expect(partitionOf(stream).send(10)).toHaveLength(1)
 })

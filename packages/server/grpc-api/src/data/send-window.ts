@@ -1,22 +1,33 @@
 /**
- * Flow control for one partition of a `Consume` stream.
+ * Flow control for the partitions of a `Consume` stream.
  *
  * A client reads frames in order, so whatever it has not processed yet delays the frames behind it:
  * a revocation, or the records of another partition. The window therefore holds about one second of
  * work, measured from the client's acknowledgements. That is ten records for a client that needs
  * 100 ms for each, and thousands for one that needs microseconds.
  *
+ * The partitions also share a number of bytes. Each can always use an equal part of them, and more
+ * while the stream as a whole has room. Records are fetched in runs of one partition, which would
+ * otherwise pass through a small part of the window, one round trip after another.
+ *
  * Behind the window is a bounded queue. Without it, the broker would have to fetch and decode a
  * whole batch again for every few records that a slow client takes.
  */
+import { firstIndexWhere } from '@naru/base'
 import type { Reservation } from '@naru/client/internal'
-import type { EncodedRecords, EncodeLimits } from './encoded-records.ts'
-import { chunkBytes } from './record-chunks.ts'
+import {
+  type EncodedRecords,
+  type EncodeLimits,
+  messageBytes,
+  type RecordFields,
+  recordOverheadBytes,
+} from './encoded-records.ts'
 
-/** The limits of a stream. Each assigned partition gets an equal share of those in bytes. */
+/** The limits of a stream. */
 export interface WindowLimits {
   /** A fixed window per partition. Undefined for an adaptive one. */
   readonly creditRecords: number | undefined
+  readonly maxAdaptiveRecords: number
   readonly windowBytes: number
   readonly queueBytes: number
   partitionCount(): number
@@ -27,10 +38,8 @@ const targetMs = 1_000
 const initialRecords = 16
 /** Keeps a few records that happen to be quick from opening the window wide. */
 const maxGrowth = 4
-/** Bounds the backlog of a fast client that suddenly slows down. */
-const maxAdaptiveRecords = 2_000
-/** The bookkeeping that is counted for each batch and record, besides the encoded bytes. */
-const overheadBytes = { batch: 1_024, record: 32 }
+/** The bookkeeping that is counted for each batch. */
+const batchOverheadBytes = 1_024
 
 interface QueuedBatch {
   readonly records: EncodedRecords
@@ -52,20 +61,64 @@ interface SentBatch extends Pick<EncodedRecords, 'firstOffset' | 'offsetDeltas'>
   processed: number
 }
 
+/** What the windows of a stream know of each other. */
+interface StreamLoad {
+  /** The unprocessed records of all partitions, and their size. */
+  records: number
+  bytes: number
+  /** The last window that any partition has measured. */
+  measuredSize: number
+}
+
+/** The current window of each partition. */
+export class StreamWindow {
+  readonly #limits: WindowLimits
+  readonly #load: StreamLoad = { records: 0, bytes: 0, measuredSize: 0 }
+  readonly #windows = new Map<string, SendWindow>()
+
+  constructor(limits: WindowLimits) {
+    this.#limits = limits
+  }
+
+  /** Replaces the partition's window with an empty one. */
+  open(partition: string): SendWindow {
+    this.close(partition)
+    const window = new SendWindow(this.#limits, this.#load)
+    this.#windows.set(partition, window)
+    return window
+  }
+
+  /** Returns the room of records that the client will not acknowledge. */
+  close(partition: string): void {
+    this.#windows.get(partition)?.detach()
+    this.#windows.delete(partition)
+  }
+}
+
 export class SendWindow {
   readonly #limits: WindowLimits
+  #load: StreamLoad
   readonly #queue: QueuedBatch[] = []
   readonly #unprocessed: SentBatch[] = []
   #queuedBytes = 0
   #unprocessedBytes = 0
   #sentRecords = 0
   #processedRecords = 0
-  /** In records. */
-  #size: number
+  /** In records. Undefined for an adaptive window until it sends. */
+  #currentSize: number | undefined
 
-  constructor(limits: WindowLimits) {
+  constructor(limits: WindowLimits, load: StreamLoad) {
     this.#limits = limits
-    this.#size = limits.creditRecords ?? Math.ceil(this.#shareOf(initialRecords))
+    this.#load = load
+    this.#currentSize = limits.creditRecords
+  }
+
+  /** Stops counting toward the stream. */
+  detach(): void {
+    const records = this.#sentRecords - this.#processedRecords
+    this.#load.records -= records
+    this.#load.bytes -= this.#unprocessedBytes
+    this.#load = { records, bytes: this.#unprocessedBytes, measuredSize: 0 }
   }
 
   /** Whether the client could take records now, but none are queued. */
@@ -92,32 +145,33 @@ export class SendWindow {
     const { isStarved } = this
     const queueRoom = this.#shareOf(this.#limits.queueBytes) - this.#queuedBytes
     return {
-      maxRecords: isStarved ? this.#freeRecords : queueRoom / overheadBytes.record,
-      maxBytes: Math.min(chunkBytes, isStarved ? this.#freeBytes : queueRoom),
+      maxRecords: isStarved ? this.#freeRecords : queueRoom / recordOverheadBytes,
+      maxBytes: Math.min(messageBytes, isStarved ? this.#freeBytes : queueRoom),
       allowsOversized: isStarved,
     }
   }
 
   add(records: EncodedRecords, reservation: Reservation, origin: string): void {
     this.#queue.push({ records, reservation, origin, sent: 0 })
-    this.#queuedBytes += costOf(records.bytes, records.ends.length)
+    this.#queuedBytes += costOf(records.slice(), records.offsetDeltas.length)
   }
 
   /** If the window has room, returns the next records, which the caller must send. */
-  next(nowMs: number): { records: Buffer; origin: string; isWindowFull: boolean } | undefined {
+  next(nowMs: number): (RecordFields & { origin: string; isWindowFull: boolean }) | undefined {
     const [head] = this.#queue
     if (head === undefined || this.#isFull) return undefined
+    this.#currentSize = this.#size
     const { records, reservation, sent: from } = head
     const { firstOffset } = records
-    const offsetDeltas = records.offsetDeltas.slice(from, from + this.#freeRecords)
+    const offsetDeltas = records.offsetDeltas.subarray(from, from + this.#freeRecords)
     const nextOffset = firstOffset + BigInt(offsetDeltas.at(-1) as number) + 1n
     head.sent += offsetDeltas.length
-    const bytes = records.bytes.subarray(records.ends[from - 1] ?? 0, records.ends[head.sent - 1])
-    if (head.sent === records.ends.length) {
+    const fields = records.slice(from, head.sent)
+    if (head.sent === records.offsetDeltas.length) {
       this.#queue.shift()
-      this.#queuedBytes -= costOf(records.bytes, records.ends.length)
+      this.#queuedBytes -= costOf(records.slice(), head.sent)
     }
-    const cost = costOf(bytes, offsetDeltas.length)
+    const cost = costOf(fields, offsetDeltas.length)
     this.#unprocessed.push({
       firstOffset,
       offsetDeltas,
@@ -130,7 +184,9 @@ export class SendWindow {
     })
     this.#sentRecords += offsetDeltas.length
     this.#unprocessedBytes += cost
-    return { records: bytes, origin: head.origin, isWindowFull: this.#isFull }
+    this.#load.records += offsetDeltas.length
+    this.#load.bytes += cost
+    return { ...fields, origin: head.origin, isWindowFull: this.#isFull }
   }
 
   /**
@@ -143,22 +199,40 @@ export class SendWindow {
     for (let [batch] = this.#unprocessed; batch !== undefined; [batch] = this.#unprocessed) {
       const { offsetDeltas, processed: before } = batch
       const delta = Number(offset - batch.firstOffset)
-      while ((offsetDeltas[batch.processed] ?? delta) < delta) batch.processed++
-      if (batch.processed === before) return
-      this.#processedRecords += batch.processed - before
+      const count = firstIndexWhere(
+        offsetDeltas.length,
+        (at) => (offsetDeltas[at] as number) >= delta,
+      )
+      if (count <= before) return
+      batch.processed = count
+      this.#load.records -= count - before
+      this.#processedRecords += count - before
       batch.acknowledge(offset)
       this.#resize(this.#processedRecords - batch.processedBefore, nowMs - batch.sentMs)
       if (batch.processed < offsetDeltas.length) return
       this.#unprocessed.shift()
       this.#unprocessedBytes -= batch.cost
+      this.#load.bytes -= batch.cost
     }
   }
 
   /** The client has processed `count` records within `elapsedMs`, and was never out of records. */
   #resize(count: number, elapsedMs: number): void {
-    if (this.#limits.creditRecords !== undefined) return
+    const { creditRecords, maxAdaptiveRecords } = this.#limits
+    if (creditRecords !== undefined) return
     const measured = Math.ceil((count * targetMs) / elapsedMs)
-    this.#size = Math.min(measured, Math.max(this.#size, maxGrowth * count), maxAdaptiveRecords)
+    const size = Math.min(measured, Math.max(this.#size, maxGrowth * count), maxAdaptiveRecords)
+    this.#currentSize = size
+    this.#load.measuredSize = size
+  }
+
+  /** A new window starts with the room that the client is known to have. */
+  get #size(): number {
+    const { measuredSize, records } = this.#load
+    return (
+      this.#currentSize ??
+      Math.max(Math.ceil(this.#shareOf(initialRecords)), measuredSize - records)
+    )
   }
 
   get #isFull(): boolean {
@@ -170,7 +244,11 @@ export class SendWindow {
   }
 
   get #freeBytes(): number {
-    return this.#shareOf(this.#limits.windowBytes) - this.#unprocessedBytes
+    const { windowBytes } = this.#limits
+    return Math.max(
+      this.#shareOf(windowBytes) - this.#unprocessedBytes,
+      windowBytes - this.#load.bytes,
+    )
   }
 
   #shareOf(total: number): number {
@@ -178,6 +256,7 @@ export class SendWindow {
   }
 }
 
-function costOf(bytes: Buffer, recordCount: number): number {
-  return bytes.length + overheadBytes.batch + recordCount * overheadBytes.record
+function costOf({ records, packed }: RecordFields, recordCount: number): number {
+  const bytes = (records ?? packed?.data[0])?.length ?? 0
+  return bytes + batchOverheadBytes + recordCount * recordOverheadBytes
 }

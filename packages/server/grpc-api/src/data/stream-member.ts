@@ -20,7 +20,7 @@
  * 50, and knows that every batch of the partition after that frame continues from there.
  */
 
-import { assert, type Clock, sleep } from '@naru/base'
+import { assert, type Clock, sleep, type TimeSlicer } from '@naru/base'
 import {
   formatPartition,
   type Gap,
@@ -35,19 +35,20 @@ import {
   type GroupSession,
   isReadable,
   type MemberHost,
+  unwrapRuns,
+  wrapRun,
 } from '@naru/client/internal'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import type { PartitionOffset } from '@naru/proto/v1'
-import type { RecordSlice } from '@naru/records'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { timestampOf } from '../calls/proto-time.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { ConsumeRequest, ConsumeResponse, MemberEpoch, Processed } from './codec-types.ts'
-import { encodeRecords } from './encoded-records.ts'
+import { type Encoding, encodeRuns, takeRuns } from './encoded-records.ts'
 import { gapMessage, openTransactionMessage } from './notice-messages.ts'
 import { parsePosition } from './position.ts'
 import { originOf } from './record-identity.ts'
-import { SendWindow, type WindowLimits } from './send-window.ts'
+import { type SendWindow, StreamWindow, type WindowLimits } from './send-window.ts'
 import type { SubscribedTopics } from './subscribed-topics.ts'
 
 /**
@@ -63,6 +64,8 @@ const partitionsLost = kafkaErrors.UNKNOWN_MEMBER_ID.withMessage(
 
 export interface StreamMemberOptions extends Omit<WindowLimits, 'partitionCount'> {
   readonly clock: Clock
+  readonly slicer: TimeSlicer
+  readonly encoding: Encoding
   readonly stream: Pick<BidiStream<ConsumeRequest, ConsumeResponse>, 'frames' | 'send' | 'signal'>
   readonly topics: Pick<SubscribedTopics, 'names' | 'check' | 'isDeleted'>
   readonly consumer: GroupConsumerOptions & SubscribeOptions
@@ -72,6 +75,7 @@ export interface StreamMemberOptions extends Omit<WindowLimits, 'partitionCount'
 export class StreamMember {
   readonly #options: StreamMemberOptions
   readonly #session: GroupSession<Buffer, Buffer>
+  readonly #streamWindow: StreamWindow
   /** The window of each cursor whose start has been announced to the client. */
   readonly #windows = new WeakMap<Cursor, SendWindow>()
   /** For a cursor that has reached a gap: continues once its window is drained. */
@@ -86,11 +90,15 @@ export class StreamMember {
   /** Resolves when the transport can take another batch. */
   #sending: Promise<void> | undefined
   /** Set while the delivery loop waits for the queue of a partition. */
-  #waiting: { readonly cursor: Cursor; readonly wake: () => void } | undefined
+  #waiting:
+    | { readonly cursor: Cursor; readonly window: SendWindow; readonly wake: () => void }
+    | undefined
 
   /** Joins the group. The caller must call `run`. */
   constructor(client: ForwardingClient, options: StreamMemberOptions) {
     this.#options = options
+    const partitionCount = () => this.#session.owned.assignment.size
+    this.#streamWindow = new StreamWindow({ ...options, partitionCount })
     const { clock, stream, topics, consumer, expectsSuccessor } = options
     // If the callbacks awaited their frames, a client that stops reading would block the group.
     const settings: typeof consumer = {
@@ -101,7 +109,10 @@ export class StreamMember {
         const deadline = timestampOf(clock.now() + withinMs)
         void stream.send({ revoking: { partitions, deadline } })
       },
-      onRevoked: (partitions) => void stream.send({ revoked: { partitions } }),
+      onRevoked: (partitions) => {
+        for (const partition of partitions) this.#streamWindow.close(formatPartition(partition))
+        void stream.send({ revoked: { partitions } })
+      },
       onLost: () => this.#lost.resolve(partitionsLost),
       onGap: (gap) => this.#crossGap(gap),
       onOpenTransaction: (open) =>
@@ -162,30 +173,31 @@ export class StreamMember {
     const pending = await session.next()
     if (pending === undefined || !isReadable(pending.cursor)) return
     const { cursor } = pending
-    const records = pending.records as readonly RecordSlice[]
+    const { encoding, slicer } = this.#options
+    const rest = unwrapRuns(pending.records, cursor.offset)
     if (!this.#windows.has(cursor)) await this.#announce([cursor])
     const window = this.#windows.get(cursor) as SendWindow
     const origin = originOf(cursor.topicId, pending.leaderEpoch)
-    let from = 0
-    while (from < records.length && isReadable(cursor) && !session.isStopping) {
-      const { isStarved, room } = window
-      const encoded = encodeRecords(records, from, room)
-      if (encoded === undefined) {
-        await this.#awaitStarved(cursor)
+    const isWanted = () => isReadable(cursor) && !session.isStopping
+    while (rest.length > 0 && isWanted()) {
+      const runs = takeRuns(rest, window.room)
+      if (runs.length === 0) {
+        await this.#awaitStarved(cursor, window)
         if (!window.isStarved) session.owned.assignment.setSaturated(cursor, true)
         continue
       }
-      const taken = records.slice(from, from + encoded.ends.length)
-      from += taken.length
-      window.add(encoded, session.reserve({ ...pending, records: taken }), origin)
+      const encoded = await encodeRuns(runs, encoding, slicer)
+      if (!isWanted()) return
+      const { isStarved } = window
+      window.add(encoded, session.reserve({ ...pending, records: runs.map(wrapRun) }), origin)
       await (isStarved ? this.#sendQueued(cursor, window) : this.#sending)
     }
   }
 
-  async #awaitStarved(cursor: Cursor): Promise<void> {
+  async #awaitStarved(cursor: Cursor, window: SendWindow): Promise<void> {
     const { promise, resolve: wake } = Promise.withResolvers<void>()
     const timer = this.#options.clock.setTimer(maxQueueWaitMs, wake)
-    this.#waiting = { cursor, wake }
+    this.#waiting = { cursor, window, wake }
     await promise
     this.#waiting = undefined
     timer.cancel()
@@ -264,9 +276,7 @@ export class StreamMember {
   }
 
   #addWindow(cursor: Cursor): void {
-    const { assignment } = this.#session.owned
-    const limits = { ...this.#options, partitionCount: () => assignment.size }
-    this.#windows.set(cursor, new SendWindow(limits))
+    this.#windows.set(cursor, this.#streamWindow.open(formatPartition(cursor)))
   }
 
   /** Sends the start offsets of the cursors that are new to the client. */
@@ -319,6 +329,9 @@ export class StreamMember {
       if (window.isDrained) this.#onDrained.get(cursor)?.()
       if (window.isHalfEmpty) void this.#sendQueued(cursor, window)
     }
+    // The partition that holds up the others can use the bytes that any of them has freed.
+    const { cursor, window } = this.#waiting ?? {}
+    if (cursor?.isCurrent && window?.isHalfEmpty) void this.#sendQueued(cursor, window)
   }
 
   #resume(cursors: readonly Cursor[]): void {

@@ -1,4 +1,5 @@
 // A stream must end when its broker is cut off, so that the caller can turn to another broker.
+import { TimeSlicer } from '@naru/base'
 import { ForwardingClient } from '@naru/client/internal'
 import { SimulatedClock } from '@naru/fakes'
 import type { TailRequest } from '@naru/proto/v1'
@@ -33,15 +34,19 @@ it('Tail repeats its cursor while a lookup is stuck, and then ends as unavailabl
     untilEnd: false,
     continueAtGaps: false,
     isolationLevel: 'ISOLATION_LEVEL_UNSPECIFIED',
+    recordFormat: 'RECORD_FORMAT_UNSPECIFIED',
   }
   const messages: unknown[] = []
   let dueMs = clock.monotonic() + 1_000
   await endOf(
-    Array.fromAsync(tail({ client, clock }, request, { signal }), (message) => {
-      expect(clock.monotonic()).toBeLessThanOrEqual(dueMs)
-      dueMs = clock.monotonic() + 3_000
-      messages.push(message)
-    }),
+    Array.fromAsync(
+      tail({ client, clock, slicer: new TimeSlicer(clock) }, request, { signal }),
+      (message) => {
+        expect(clock.monotonic()).toBeLessThanOrEqual(dueMs)
+        dueMs = clock.monotonic() + 3_000
+        messages.push(message)
+      },
+    ),
   )
   expect(messages.pop()).toMatchObject({ name: 'BROKER_NOT_AVAILABLE' })
   expect(messages.length).toBeGreaterThan(1)
@@ -53,6 +58,9 @@ it('Consume ends when its broker cannot reach the coordinator', async () => {
   const frames = { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }
   const member = new StreamMember(client, {
     clock,
+    slicer: new TimeSlicer(clock),
+    encoding: { isPacked: false, recordsField: 3 },
+    maxAdaptiveRecords: 2_000,
     stream: { frames, signal, send: async () => {} } as never,
     topics: { names: ['t'], check: () => undefined, isDeleted: () => false },
     consumer: { groupId: 'g' },

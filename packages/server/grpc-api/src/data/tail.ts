@@ -1,23 +1,38 @@
 /** `Tail`: streams the records of a topic without a consumer group. */
 
-import type { Clock } from '@naru/base'
+import type { Clock, TimeSlicer } from '@naru/base'
 import { type Client, GapError } from '@naru/client'
 import {
   batchApi,
   isReadOutage,
   type TopicReader,
   type TopicReaderOptions,
+  unwrapRuns,
+  wrapRun,
 } from '@naru/client/internal'
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import type { TailRequest } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
 import type { TailResponse } from './codec-types.ts'
+import {
+  type Encoding,
+  encodeRuns,
+  messageBytes,
+  parseEncoding,
+  takeRuns,
+} from './encoded-records.ts'
 import { gapMessage, openTransactionMessage } from './notice-messages.ts'
 import { parseIsolation, parsePosition } from './position.ts'
-import { chunkRecords } from './record-chunks.ts'
+import { recordFields } from './record-codecs.ts'
 
 type Messages = AsyncGenerator<Result<TailResponse>, void>
 type TailOptions = Pick<TopicReaderOptions, 'signal' | 'fetchMaxBytes' | 'budget' | 'syncMetadata'>
+
+interface TailPorts {
+  readonly client: Client
+  readonly clock: Clock
+  readonly slicer: TimeSlicer
+}
 
 const firstKeepaliveMs = 1_000
 /** Leaves a margin within the three seconds that the API promises. */
@@ -25,11 +40,12 @@ const keepaliveMs = 2_500
 
 /** Repeats the last cursor whenever reading is silent, be it for a lookup, memory or records. */
 export async function* tail(
-  { client, clock }: { readonly client: Client; readonly clock: Clock },
+  ports: TailPorts,
   request: TailRequest,
   options: TailOptions,
 ): Messages {
-  const messages = read(client, request, options)
+  const { clock } = ports
+  const messages = read(ports, request, options)
   let { cursor } = request
   let wake = () => {}
   let isSettled = false
@@ -61,7 +77,11 @@ export async function* tail(
   }
 }
 
-async function* read(client: Client, request: TailRequest, options: TailOptions): Messages {
+async function* read(
+  { client, slicer }: TailPorts,
+  request: TailRequest,
+  options: TailOptions,
+): Messages {
   const { topic, cursor, untilEnd } = request
   if (topic === '') return yield invalidField('topic', 'A topic name is required in field "topic"')
   if (Number(request.limit) < 0)
@@ -70,11 +90,13 @@ async function* read(client: Client, request: TailRequest, options: TailOptions)
   if (isError(from)) return yield from
   const isolationLevel = parseIsolation(request.isolationLevel)
   if (isError(isolationLevel)) return yield isolationLevel
+  const encoding = parseEncoding(request.recordFormat, recordFields.tail)
+  if (isError(encoding)) return yield encoding
   const partitions = request.partitions.length > 0 ? request.partitions : undefined
   const selection = { topic, partitions, cursor, from, untilEnd, isolationLevel }
   try {
-    using reader = await client[batchApi].topicReader({ ...options, ...selection })
-    yield* messagesOf(reader, request, options.signal)
+    using reader = await client[batchApi].topicReader({ ...options, ...selection, asRuns: true })
+    yield* messagesOf(reader, request, { signal: options.signal, encoding, slicer })
   } catch (error) {
     if (!isReadOutage(error)) throw error
     // If this broker is cut off from the leaders, the caller must resume at another one.
@@ -82,15 +104,18 @@ async function* read(client: Client, request: TailRequest, options: TailOptions)
   }
 }
 
-async function* messagesOf(
-  reader: TopicReader,
-  request: TailRequest,
-  signal: AbortSignal,
-): Messages {
+interface Output {
+  readonly signal: AbortSignal
+  readonly encoding: Encoding
+  readonly slicer: TimeSlicer
+}
+
+async function* messagesOf(reader: TopicReader, request: TailRequest, output: Output): Messages {
   let remaining = Number(request.limit) || Infinity
   let { cursor } = reader
-  yield { cursor }
-  while (!signal.aborted && !reader.isAtEnd) {
+
+  // A generator of its own, so that its variables keep no fetch alive while the stream is idle.
+  async function* nextMessages(): Messages {
     const pending = await reader.peek().catch((error: unknown) => {
       if (error instanceof GapError && request.continueAtGaps) return error
       throw error
@@ -99,26 +124,30 @@ async function* messagesOf(
     if (pending instanceof GapError) {
       const gaps = (await reader.skip(pending)).map(gapMessage)
       cursor = reader.cursor
-      yield { gaps, cursor }
-      continue
+      return yield { gaps, cursor }
     }
     if (pending === undefined) {
       const previous = cursor
       cursor = reader.cursor
       if (cursor !== previous) yield { cursor }
-      continue
+      return
     }
-    const { topic, partition } = pending.cursor
-    for (const chunk of chunkRecords(pending.records)) {
-      const records = chunk.records.slice(0, remaining)
-      reader.advance(pending, records)
+    const { topic, partition, offset } = pending.cursor
+    const rest = unwrapRuns(pending.records, offset)
+    while (rest.length > 0 && remaining > 0) {
+      const limits = { maxRecords: remaining, maxBytes: messageBytes, allowsOversized: true }
+      const runs = takeRuns(rest, limits)
+      const records = await encodeRuns(runs, output.encoding, output.slicer)
+      reader.advance(pending, runs.map(wrapRun))
       cursor = reader.cursor
-      yield { batch: { topic, partition, records }, cursor }
-      remaining -= records.length
-      if (remaining === 0) return
+      remaining -= records.offsetDeltas.length
+      yield { batch: { topic, partition, ...records.slice() }, cursor }
     }
   }
-  yield* openTransactionsOf(reader, cursor)
+
+  yield { cursor }
+  while (!output.signal.aborted && !reader.isAtEnd && remaining > 0) yield* nextMessages()
+  if (remaining > 0) yield* openTransactionsOf(reader, cursor)
 }
 
 function openTransactionsOf(reader: TopicReader, cursor: string): TailResponse[] {

@@ -39,7 +39,7 @@ import {
   type RecentKeys,
 } from './idempotency.ts'
 import type { ProducerRecord } from './record-kind.ts'
-import { findInvalidRecords, withTimestamps } from './record-message.ts'
+import { findInvalidRecords, withTimestamps } from './record-validation.ts'
 import type { SharedProducers } from './shared-producers.ts'
 import { parseWriteOptions, type WriteOptions } from './write-options.ts'
 

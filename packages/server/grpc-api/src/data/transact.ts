@@ -6,7 +6,7 @@ import type { TransactResponse } from '@naru/proto/v1'
 import type { BidiStream } from '../calls/duplex-call.ts'
 import { invalidField } from '../calls/rejection.ts'
 import type { TransactRequest, TransactStart, TransactStep } from './codec-types.ts'
-import { validateRecords } from './record-message.ts'
+import { validateRecords } from './record-validation.ts'
 import { reserveWrite, writeBytesOf } from './write-memory.ts'
 import { parseWriteOptions } from './write-options.ts'
 

@@ -2,7 +2,7 @@ import type { MemoryLease, MemoryPool } from '@naru/base'
 import { NaruError } from '@naru/client'
 import type { CallContext } from '../calls/unary-call.ts'
 import type { ProducerRecord } from './record-kind.ts'
-import { sizeOf } from './record-message.ts'
+import { sizeOf } from './record-validation.ts'
 
 /** Counted for each record besides its content. */
 const recordOverheadBytes = 64

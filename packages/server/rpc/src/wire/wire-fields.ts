@@ -84,6 +84,15 @@ export function repeated<In, Out>(
   }
 }
 
+/** Occurrences of a field that are encoded already, with their tags. They are never decoded. */
+export function encoded(number: number): Field<Buffer, unknown> {
+  return {
+    ...bytes(number),
+    size: (value) => value?.length ?? 0,
+    write: (writer, value) => value && writer.bytes(value),
+  }
+}
+
 /** Encoded packed; decoded packed or unpacked (proto3). */
 export function int32s(number: number): Field<readonly number[], readonly number[]> {
   return {

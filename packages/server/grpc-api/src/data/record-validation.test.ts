@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { validateRecords } from './record-message.ts'
+import { validateRecords } from './record-validation.ts'
 
 it('rejects a record that is delayed by more than 365 days', () => {
   const validate = (time: string) => {
