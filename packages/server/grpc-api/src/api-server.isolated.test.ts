@@ -3,7 +3,7 @@ import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import { expect, it } from 'vitest'
 import { type ApiPorts, createApiServer } from './api-server.ts'
 
-it('yields to the event loop during startup, which often coincides with a failover', async () => {
+it('yields to the event loop during startup', async () => {
   let ticks = 0
   const timer = setInterval(() => ticks++, 0)
   const server = await createApiServer({

@@ -1,4 +1,4 @@
-/** Everything that depends on the gRPC library. Imported lazily, on the first connection. */
+/** Everything that depends on the gRPC library. Imported lazily, by `createGrpcApi`. */
 import type { Socket } from 'node:net'
 import { sleep } from '@naru/base'
 import { HealthImplementation } from 'grpc-health-check'

@@ -683,7 +683,10 @@ describe('the server', () => {
     await expect(conflicting).rejects.toMatchObject({ name: 'TransportError', code: 'EADDRINUSE' })
   })
 
-  it('loads gRPC lazily on the first connection', async () => {
+  it.each([
+    ['on the first connection', false],
+    ['before it listens, if preloaded', true],
+  ])('loads gRPC %s', async (_, isPreloaded) => {
     const script = `
       const { createRequire } = await import('node:module')
       const { createGrpcApi } = await import(${JSON.stringify(path('index.ts'))})
@@ -695,7 +698,7 @@ describe('the server', () => {
         address: { host: '127.0.0.1', port: 0 }, admin: {},
         quota: { admit: () => () => {} }, maxIdleMs: 600000,
         cluster: { address: { host: '127.0.0.1', port: 1 } }, clock: { setImmediate: setImmediate },
-        localMetadata: {},
+        localMetadata: {}, isPreloaded: ${isPreloaded},
       })
       const before = loaded()
       const socket = net.connect(api.address.port, '127.0.0.1')
@@ -707,6 +710,6 @@ describe('the server', () => {
       '-e',
       script,
     ])
-    expect(stdout.trim()).toBe('false true')
+    expect(stdout.trim()).toBe(`${isPreloaded} true`)
   })
 })

@@ -10,6 +10,8 @@ export interface GrpcApiOptions extends Omit<ApiPorts, 'connections'> {
   readonly address: Address
   readonly quota: ConnectionQuota
   readonly tls?: Pick<TlsAcceptor, 'accept'> | undefined
+  /** Loads the services before listening. Default: on the first connection. */
+  readonly isPreloaded?: boolean
   /**
    * While an isolated broker deflects clients, it closes every connection. A channel moves to its
    * next address only then, and this broker may be unable to forward calls.
@@ -30,14 +32,12 @@ const lingerTimeoutMs = 200
 /** The HTTP/2 client connection preface (RFC 9113 §3.4). */
 const prefaceBytes = 24
 
-/**
- * Listens for clients of the public gRPC API. The gRPC library is expensive to load, so it is
- * loaded on the first connection.
- */
+/** Listens for clients of the public gRPC API. Loading it takes about 0.4 s of CPU and 10 MB. */
 export async function createGrpcApi(options: GrpcApiOptions): Promise<GrpcApi> {
   const sockets = new Set<net.Socket>()
   const connections = options.authenticator && new ConnectionOwners(options.quota)
-  let server: Promise<ApiServer> | undefined
+  let server = options.isPreloaded ? load({ ...options, connections }) : undefined
+  await server
   const serve = (socket: net.Socket) => {
     server ??= load({ ...options, connections })
     server.then(
@@ -95,10 +95,7 @@ const heavyModules = [
   () => import('./data/data-services.ts'),
 ]
 
-/**
- * Loads one module per event-loop tick. Loading all at once would stall the broker, typically just
- * as clients fail over to it.
- */
+/** Loads one module per event-loop tick, because the broker already has requests or peers. */
 async function load(options: ApiPorts): Promise<ApiServer> {
   for (const loadModule of heavyModules) {
     await loadModule()

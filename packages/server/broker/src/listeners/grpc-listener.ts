@@ -64,6 +64,8 @@ export async function startGrpcListener(
     for (const host of await addressesOf(listen.host, options.transport)) {
       const api = await createGrpcApi({
         address: { host, port },
+        // Otherwise the clients of a failed peer would trigger the load, and delay the failover.
+        isPreloaded: config.internal !== undefined,
         quota,
         isolation: services.isolation,
         maxIdleMs: config.connectionsMaxIdleMs,
