@@ -2,21 +2,17 @@
 // Generates the packages naru.v1 and naru.admin.v1 from proto/, by default in clients/python/src.
 import { globSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fromPyPiFor } from '../test/connectors/servers/install.ts'
+import { fromPyPi } from '../test/connectors/servers/install.ts'
 import { run } from '../test/support/run.ts'
 import { root } from '../test/support/sources.ts'
 
-/**
- * Do not upgrade these. Later releases write a check into each stub that rejects a grpcio or
- * protobuf older than the generator, and the library could not be installed beside packages that
- * need an older one. These releases have no wheels for recent Pythons, hence Python 3.9.
- */
-const generators = ['grpcio-tools==1.62.3', 'mypy-protobuf==3.6.0']
+// The stubs reject an older grpcio or protobuf, so pyproject.toml has matching lower bounds.
+const generators = ['grpcio-tools==1.86.1', 'mypy-protobuf==5.1.0']
 const packages = ['naru/v1', 'naru/admin/v1']
 
 const output = process.argv[2] ?? join(root, 'clients/python/src')
 const proto = join(root, 'proto')
-const python = await fromPyPiFor('3.9', ...generators)
+const python = await fromPyPi(...generators)
 for (const path of packages) rmSync(join(output, path), { recursive: true, force: true })
 await run(python, [
   '-m',

@@ -18,7 +18,7 @@ const timeoutMs = 900_000
 
 /** Downloads dependencies and builds the examples. Skips languages that are not installed. */
 export async function prepareExamples(): Promise<void> {
-  const pythonCheck = 'import ensurepip, sys, venv; assert sys.version_info >= (3, 9)'
+  const pythonCheck = 'import ensurepip, sys, venv; assert sys.version_info >= (3, 15)'
   // An old Go toolchain cannot parse go.mod.
   const hasGo = succeeds('go', '-C', join(root, 'clients', 'go'), 'list', '-m')
   if (!hasGo) rmSync(goPrograms, { recursive: true, force: true })

@@ -1,7 +1,5 @@
 """A gRPC server whose side of each call is played by the test."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import unittest
@@ -9,7 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 from queue import SimpleQueue
-from typing import Any, TypeVar
+from typing import Any
 from unittest.mock import patch
 
 import grpc
@@ -31,7 +29,6 @@ _METHODS: dict[str, tuple[Any, Any]] = {
     "CreateTopic": (topic_pb2.CreateTopicRequest, topic_pb2.CreateTopicResponse),
     "GetGroupOffsets": (group_pb2.GetGroupOffsetsRequest, group_pb2.GetGroupOffsetsResponse),
 }
-_T = TypeVar("_T")
 
 logging.getLogger("naru").addHandler(logging.NullHandler())
 
@@ -138,7 +135,7 @@ class ScriptedTest(unittest.TestCase):
             reader._close_deadline = 0
             reader.abandon()
 
-    def enter(self, context: AbstractContextManager[_T]) -> _T:
+    def enter[T](self, context: AbstractContextManager[T]) -> T:
         result = context.__enter__()
         self.addCleanup(context.__exit__, None, None, None)
         return result

@@ -1,7 +1,5 @@
 """Runs a member against a model of a broker, with random batches and broken streams."""
 
-from __future__ import annotations
-
 import random
 import unittest
 from collections import deque

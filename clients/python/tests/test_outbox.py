@@ -1,7 +1,5 @@
 """Runs the outbox against a model of a broker, with random faults and a virtual clock."""
 
-from __future__ import annotations
-
 import random
 import unittest
 from collections import deque
@@ -52,7 +50,9 @@ class ModelBroker:
     def _write(self, request: ProduceRequest, partition: int, response: ProduceResponse) -> None:
         indexes = [i for i, record in enumerate(request.records) if int(record.key) == partition]
         values = [int(request.records[index].value) for index in indexes]
-        invalid = [{"index": index} for index, value in zip(indexes, values) if value < 0]
+        invalid = [
+            {"index": index} for index, value in zip(indexes, values, strict=True) if value < 0
+        ]
         fail, luck = response.errors.add, self._rng.random()
         if luck < 0.03:
             fail(partition=partition, is_retriable=True)
@@ -130,7 +130,7 @@ class OutboxTest(unittest.TestCase):
         for log in broker.logs:
             self.assertEqual(log, sorted(set(log)))
         stored = {value for log in broker.logs for value in log}
-        for value, entry in zip(values, entries):
+        for value, entry in zip(values, entries, strict=True):
             if isinstance(entry.outcome, tuple):
                 self.assertEqual(broker.logs[entry.outcome[0]][entry.outcome[1]], value)
             else:

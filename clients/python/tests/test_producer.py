@@ -1,7 +1,7 @@
 import logging
 import signal
 import threading
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from unittest.mock import patch
 
 from grpc import StatusCode
@@ -33,7 +33,7 @@ class ProducerTest(ScriptedTest):
         return caught.exception
 
     def test_distinguishes_absent_fields_from_empty_ones(self) -> None:
-        time = datetime.fromtimestamp(1.001, timezone.utc)
+        time = datetime.fromtimestamp(1.001, UTC)
         self.client.produce("t", None, key="", headers={"h": "é"}, partition=0, timestamp=time)
         call = self.accept()
         request = call.receive()
@@ -99,7 +99,7 @@ class ProducerTest(ScriptedTest):
         self.client.produce("t", "first")
         call = self.accept()
         call.receive()
-        for value, partition in zip("abcde", (0, 1, 0, None, 0)):
+        for value, partition in zip("abcde", (0, 1, 0, None, 0), strict=True):
             self.client.produce("t", value, partition=partition)
         call.send(records=[{}])
         requests = [b"".join(acknowledge(call)) for _ in range(4)]

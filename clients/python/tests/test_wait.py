@@ -1,7 +1,5 @@
 """Waits in the main thread, which signal handlers interrupt."""
 
-from __future__ import annotations
-
 import signal
 import threading
 import time

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import threading
 import unittest
 from collections.abc import Callable
@@ -13,7 +11,8 @@ from naru.v1.queue_pb2 import AcknowledgeType, ReceiveRequest, ReceiveResponse, 
 
 
 def deliver(call: Call, *ids: int) -> None:
-    call.send(batch={"deliveries": [{"id": n, "record": {"offset": n}} for n in ids]})
+    deliveries = [{"id": n, "record": {"offset": n}, "record_id": str(n)} for n in ids]
+    call.send(batch={"deliveries": deliveries})
 
 
 def expect(call: Call, *expected: tuple[object, ...]) -> None:

@@ -41,14 +41,10 @@ export function fromPyPi(...packages: string[]): Promise<string> {
   return createVenv('python3', packages, packages)
 }
 
-/** Like `fromPyPi`, with a Python of the given version, such as `3.9`, from conda-forge. */
+/** Like `fromPyPi`, with a Python of the given version, such as `3.14`, from conda-forge. */
 export async function fromPyPiFor(version: string, ...packages: string[]): Promise<string> {
-  return createVenv(await condaPython(version), [...packages, version], packages)
-}
-
-/** The interpreter of a Python version, such as `3.9`. */
-export async function condaPython(version: string): Promise<string> {
-  return join(await fromConda(`python=${version}`), 'bin', 'python')
+  const python = join(await fromConda(`python=${version}`), 'bin', 'python')
+  return createVenv(python, [...packages, version], packages)
 }
 
 async function createVenv(python: string, key: string[], packages: string[]): Promise<string> {

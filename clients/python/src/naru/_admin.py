@@ -1,11 +1,9 @@
 """Calls that have a single response. Durations are in seconds."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import grpc
 
@@ -23,8 +21,6 @@ from naru.v1.record_pb2 import ISOLATION_LEVEL_READ_UNCOMMITTED
 
 ATTEMPT_TIMEOUT = 5.0
 CALL_TIMEOUT = 60.0
-
-_T = TypeVar("_T")
 
 
 class PartitionLag(NamedTuple):
@@ -98,13 +94,13 @@ def end_offset(cluster: Cluster, topic: str, partition: int) -> Operation[int]:
     return call(cluster, f"get the end of {topic}/{partition}", attempt)
 
 
-def call(
-    cluster: Cluster, operation: str, attempt: Callable[[grpc.Channel, float], _T]
-) -> Operation[_T]:
+def call[T](
+    cluster: Cluster, operation: str, attempt: Callable[[grpc.Channel, float], T]
+) -> Operation[T]:
     """Retry `attempt`, which gets a timeout, in a thread. Cancellation ends the retries."""
     cluster.check_open()
     changed = Signal()
-    results: list[_T] = []
+    results: list[T] = []
     errors: list[Exception] = []
     is_cancelled = False
 

@@ -1,7 +1,5 @@
 """What the synchronous API and `naru.aio` have in common. The two differ only in how they wait."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import re
@@ -10,7 +8,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from datetime import datetime, timedelta
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from naru import _fork
 from naru._cluster import Cluster
@@ -30,10 +28,8 @@ from naru.v1.queue_pb2 import ReceiveStart
 
 DEFAULT_ADDRESSES = "localhost:9192,localhost:9193,localhost:9194"
 
-ReaderT = TypeVar("ReaderT", bound=Reader)
 
-
-class Handle(Generic[ReaderT]):
+class Handle[ReaderT: Reader]:
     """The application's reference to a reader, which ends when nothing refers to it any longer."""
 
     def __init__(self, reader: ReaderT) -> None:
@@ -54,11 +50,7 @@ class Handle(Generic[ReaderT]):
         return self._reader.join()
 
 
-ConsumerT = TypeVar("ConsumerT", bound=Handle[GroupReader])
-TailT = TypeVar("TailT", bound=Handle[TailReader])
-
-
-class BaseClient(Generic[ConsumerT, TailT]):
+class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
     _consumer_type: type[ConsumerT]
     _tail_type: type[TailT]
 

@@ -1,7 +1,5 @@
 """The synchronous API."""
 
-from __future__ import annotations
-
 import inspect
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping

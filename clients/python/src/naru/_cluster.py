@@ -1,7 +1,5 @@
 """Chooses a broker, and retries on the next one. Durations are in seconds."""
 
-from __future__ import annotations
-
 import logging
 import math
 import queue

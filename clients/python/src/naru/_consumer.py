@@ -1,7 +1,5 @@
 """The operations of a member of a consumer group. Durations are in seconds."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator

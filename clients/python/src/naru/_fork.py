@@ -5,8 +5,6 @@ new channel can crash the child. A fork therefore waits for the requests in flig
 new ones. It cannot wait for the stream of a reader, so the child of a reader gets an error.
 """
 
-from __future__ import annotations
-
 import ctypes
 import importlib
 import os
@@ -63,9 +61,6 @@ class Process:
     def call(self) -> Iterator[None]:
         """Mark a block that uses gRPC."""
         self.check()
-        if not threading.main_thread().is_alive():
-            # Python 3.12.0 to 3.12.2 raise here. If they raised inside grpcio, the exit would hang.
-            threading.Thread().start()
         with self._changed:
             self._changed.wait_for(lambda: not self._forking)
             if self._anchor is None:

@@ -4,8 +4,6 @@ A job *waits* for a handler, *runs*, and then has an outcome, which the broker *
 monotonic seconds.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable
@@ -32,12 +30,6 @@ class Job:
     outcome: pb.Acknowledge | None = None
     sent_at: float = 0.0
     times_sent: int = 0
-
-    def has_record_of(self, other: pb.Delivery) -> bool:
-        own = self.delivery
-        if own.record_id and other.record_id:
-            return own.record_id == other.record_id
-        return own.record == other.record  # Older brokers send no id.
 
 
 class Jobs:
@@ -68,11 +60,7 @@ class Jobs:
         self, send: Callable[[pb.ReceiveRequest], None], start: pb.ReceiveStart, now: float
     ) -> None:
         """Start a stream. It resumes no overdue job, which would restart that job's timeout."""
-        self._resuming = [
-            job
-            for job in self._resuming
-            if job.delivery.record_id and not self._is_overdue(job, now)
-        ]
+        self._resuming = [job for job in self._resuming if not self._is_overdue(job, now)]
         request = pb.ReceiveRequest(start=start)
         request.start.resumed_record_ids.extend(job.delivery.record_id for job in self._resuming)
         self._send = send
@@ -170,7 +158,8 @@ class Jobs:
         position = (delivery.topic, delivery.partition, delivery.record.offset)
         job = self._unfinished.get(position)
         # If the lock of a running job was lost, its outcome holds for this delivery too.
-        if job is None or not job.has_record_of(delivery) or self._is_overdue(job, now):
+        is_same_record = job is not None and job.delivery.record_id == delivery.record_id
+        if job is None or not is_same_record or self._is_overdue(job, now):
             job = self._unfinished[position] = Job(delivery, position, now, [])
             self.waiting.append(job)
         self._bind(job, delivery.id)

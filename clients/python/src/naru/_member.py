@@ -12,8 +12,6 @@ is 3. The next stream delivers 3 to 9. The member reports 3 and 4 at once, and 5
 finished. The application continues with 6.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """What a reader learns about the records that it does not get."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -16,8 +16,6 @@ A partition stores one batch per key, so at most one of the two is written.
 Times are monotonic seconds.
 """
 
-from __future__ import annotations
-
 import math
 import uuid
 from collections import defaultdict, deque
@@ -183,7 +181,7 @@ class Outbox:
         self._in_flight.popleft()
         self._response_count += 1
         errors = {error.partition: error for error in response.errors}
-        for entry, record in zip(request.entries, response.records):
+        for entry, record in zip(request.entries, response.records, strict=True):
             if (partition := record.partition) not in errors:
                 entry.outcome = (partition, record.offset)
             elif errors[partition].is_outcome_unknown and entry.outcome is None:
@@ -265,7 +263,9 @@ class Outbox:
         """Put a failed request, or the parts that replace it, at the front of the queue."""
         errors = {error.partition: error for error in response.errors}
         failed: defaultdict[int, dict[int, Entry]] = defaultdict(dict)
-        for index, (entry, record) in enumerate(zip(request.entries, response.records)):
+        for index, (entry, record) in enumerate(
+            zip(request.entries, response.records, strict=True)
+        ):
             if entry.outcome is None:
                 failed[record.partition][index] = entry
         for partition in failed:

@@ -1,7 +1,5 @@
 """Decides how many jobs a worker holds beyond those that it runs. Durations are in seconds."""
 
-from __future__ import annotations
-
 # The largest window that brokers grant.
 MAX_CREDIT_RECORDS = 1_000
 MIN_WAIT = 0.1

@@ -4,8 +4,6 @@ The application's threads take no lock that a sender needs. A signal handler can
 even if it has interrupted a call of `produce`.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -1,7 +1,5 @@
 """What consumers, tails and workers have in common. Durations are in seconds."""
 
-from __future__ import annotations
-
 import atexit
 import math
 import threading

@@ -1,20 +1,18 @@
 """The records that applications see, and their conversion from and to messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
-from typing import Literal, NamedTuple, Optional, Union
+from datetime import UTC, datetime, timedelta
+from typing import Literal, NamedTuple
 
 from naru.v1 import queue_pb2
 from naru.v1 import record_pb2 as pb
 
-Data = Union[str, bytes, bytearray, memoryview, None]
-Headers = Union[Mapping[str, Data], Iterable[tuple[str, Data]]]
-Start = Union[Literal["earliest", "latest"], datetime]
+type Data = str | bytes | bytearray | memoryview | None
+type Headers = Mapping[str, Data] | Iterable[tuple[str, Data]]
+type Start = Literal["earliest", "latest"] | datetime
 # The key, value, headers and timestamp of a record to write.
-Fields = tuple[Optional[bytes], Optional[bytes], Optional[list[pb.Header]], Optional[int]]
+Fields = tuple[bytes | None, bytes | None, list[pb.Header] | None, int | None]
 
 # Covers a record's framing in the log, and keeps a batch below the limit of 10,000 records.
 RECORD_OVERHEAD_BYTES = 64
@@ -23,7 +21,7 @@ _HEADER_OVERHEAD_BYTES = 16
 # Brokers reject requests above 16 MiB with RESOURCE_EXHAUSTED, which would be retried in vain.
 MAX_RECORD_BYTES = 16 * 1024 * 1024 - 1024
 
-_EPOCH = datetime.fromtimestamp(0, timezone.utc)
+_EPOCH = datetime.fromtimestamp(0, UTC)
 _MILLISECOND = timedelta(milliseconds=1)
 
 
@@ -167,4 +165,4 @@ def _bytes(subject: str, data: Data) -> bytes | None:
 def _epoch_ms(time: datetime) -> int:
     if not isinstance(time, datetime):
         raise TypeError(f"timestamp must be a datetime, got {time!r}")
-    return (time.astimezone(timezone.utc) - _EPOCH) // _MILLISECOND
+    return (time.astimezone(UTC) - _EPOCH) // _MILLISECOND

@@ -1,7 +1,5 @@
 """A streaming call with a watchdog. Durations are in seconds."""
 
-from __future__ import annotations
-
 import math
 import queue
 import threading
@@ -9,7 +7,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 import grpc
 
@@ -24,12 +22,9 @@ FINISH_TIMEOUT = 3.0
 # Traefik withholds the end of a stream until the client sends its next message.
 IDLE_INTERVAL = 1.0
 
-_Request = TypeVar("_Request")
-_Frame_co = TypeVar("_Frame_co", covariant=True)
 
-
-class Call(Protocol[_Frame_co]):
-    def __iter__(self) -> Iterator[_Frame_co]: ...
+class Call[Frame](Protocol):
+    def __iter__(self) -> Iterator[Frame]: ...
     def cancel(self) -> bool: ...
 
 
@@ -40,7 +35,7 @@ class EndOfStream(TransientError):
         super().__init__("the stream ended unexpectedly", grpc.StatusCode.UNAVAILABLE)
 
 
-class Stream(Generic[_Request, _Frame_co]):
+class Stream[Request, Frame]:
     """Reads up to `read_ahead` frames in a thread, because gRPC has no timeout for one read.
 
     Args:
@@ -50,10 +45,10 @@ class Stream(Generic[_Request, _Frame_co]):
 
     def __init__(
         self,
-        method: Callable[[Iterator[_Request]], Call[_Frame_co]],
+        method: Callable[[Iterator[Request]], Call[Frame]],
         retry: Retry,
         *,
-        idle: _Request | None = None,
+        idle: Request | None = None,
         read_ahead: int = 10_000,
         timeout: float | None = None,
     ) -> None:
@@ -65,8 +60,8 @@ class Stream(Generic[_Request, _Frame_co]):
         # The time that `receive` has waited since the last frame, and at which `idle` is due.
         self._silence = 0.0
         self._idle_at = IDLE_INTERVAL
-        self._requests: queue.SimpleQueue[_Request | None] = queue.SimpleQueue()
-        self._frames: deque[_Frame_co | Error | None] = deque()
+        self._requests: queue.SimpleQueue[Request | None] = queue.SimpleQueue()
+        self._frames: deque[Frame | Error | None] = deque()
         self._arrived = Signal()
         # One entry per received frame.
         self._received: queue.SimpleQueue[None] = queue.SimpleQueue()
@@ -74,7 +69,7 @@ class Stream(Generic[_Request, _Frame_co]):
         self._call = method(iter(self._requests.get, None))
         threading.Thread(target=self._read, name="naru-stream", daemon=True).start()
 
-    def __enter__(self) -> Stream[_Request, _Frame_co]:
+    def __enter__(self) -> Stream[Request, Frame]:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
@@ -82,10 +77,10 @@ class Stream(Generic[_Request, _Frame_co]):
         self.half_close()
         self._received.put(None)
 
-    def send(self, request: _Request) -> None:
+    def send(self, request: Request) -> None:
         self._requests.put(request)
 
-    def receive(self, timeout: float = math.inf) -> _Frame_co | None:
+    def receive(self, timeout: float = math.inf) -> Frame | None:
         """Wait for a frame. Return None if interrupted, or after `timeout` or a second.
 
         Raises:
@@ -123,7 +118,7 @@ class Stream(Generic[_Request, _Frame_co]):
             while (remaining := deadline - time.monotonic()) > 0:
                 self.receive(remaining)
 
-    def _put(self, frame: _Frame_co | Error | None) -> None:
+    def _put(self, frame: Frame | Error | None) -> None:
         self._frames.append(frame)
         self._arrived.notify()
 

@@ -1,7 +1,5 @@
 """Reads a topic without a group."""
 
-from __future__ import annotations
-
 from collections import deque
 
 import grpc

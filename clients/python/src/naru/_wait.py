@@ -6,23 +6,19 @@ blocking the thread, and `run_async` by suspending the task. An operation can be
 a `Wait`, so whatever it does between two of them happens entirely or not at all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import threading
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, contextmanager, suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 # Keeps timeouts within what locks accept. An operation waits again after this time.
 _MAX_WAIT = 3600.0
 # A signal that arrives just before a thread blocks, or at another thread, does not interrupt the
 # wait. Python runs its handler only when the main thread wakes up.
 _MAX_BLOCK = 1.0
-
-_T = TypeVar("_T")
 
 
 class Signal:
@@ -55,7 +51,7 @@ class Wait(NamedTuple):
     timeout: float
 
 
-Operation = Generator[Wait, None, _T]
+type Operation[T] = Generator[Wait, None, T]
 
 
 def until(
@@ -73,23 +69,23 @@ def until(
     return True
 
 
-def run(operation: Operation[_T]) -> _T:
+def run[T](operation: Operation[T]) -> T:
     with closing(operation):
         try:
             while True:
                 _block(next(operation))
         except StopIteration as stop:
-            result: _T = stop.value
+            result: T = stop.value
             return result
 
 
-async def run_async(operation: Operation[_T]) -> _T:
+async def run_async[T](operation: Operation[T]) -> T:
     with closing(operation):
         try:
             while True:
                 await _suspend(next(operation))
         except StopIteration as stop:
-            result: _T = stop.value
+            result: T = stop.value
             return result
 
 

@@ -1,7 +1,5 @@
 """The operations of a queue worker. Durations are in seconds."""
 
-from __future__ import annotations
-
 import inspect
 import time
 

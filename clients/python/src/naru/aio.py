@@ -5,8 +5,6 @@ full. Every wait can be cancelled. A client is not tied to an event loop, so it 
 import time, and before a fork.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import time

@@ -1,3 +1,5 @@
+import datetime
+
 from google.protobuf import duration_pb2 as _duration_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from naru.v1 import record_pb2 as _record_pb2
@@ -5,7 +7,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -21,37 +24,41 @@ GAP_KIND_TRUNCATED: GapKind
 GAP_KIND_RECREATED: GapKind
 
 class FetchRequest(_message.Message):
-    __slots__ = ("topic", "partition", "offset", "max_bytes", "max_wait", "isolation_level")
+    __slots__ = ("topic", "partition", "offset", "max_bytes", "max_wait", "isolation_level", "record_format")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_WAIT_FIELD_NUMBER: _ClassVar[int]
     ISOLATION_LEVEL_FIELD_NUMBER: _ClassVar[int]
+    RECORD_FORMAT_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     offset: int
     max_bytes: int
     max_wait: _duration_pb2.Duration
     isolation_level: _record_pb2.IsolationLevel
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_wait: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ...) -> None: ...
+    record_format: _record_pb2.RecordFormat
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., max_bytes: _Optional[int] = ..., max_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., record_format: _Optional[_Union[_record_pb2.RecordFormat, str]] = ...) -> None: ...
 
 class FetchResponse(_message.Message):
-    __slots__ = ("records", "next_offset", "high_watermark", "log_start_offset", "last_stable_offset")
+    __slots__ = ("records", "next_offset", "high_watermark", "log_start_offset", "last_stable_offset", "packed")
     RECORDS_FIELD_NUMBER: _ClassVar[int]
     NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
     HIGH_WATERMARK_FIELD_NUMBER: _ClassVar[int]
     LOG_START_OFFSET_FIELD_NUMBER: _ClassVar[int]
     LAST_STABLE_OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PACKED_FIELD_NUMBER: _ClassVar[int]
     records: _containers.RepeatedCompositeFieldContainer[_record_pb2.Record]
     next_offset: int
     high_watermark: int
     log_start_offset: int
     last_stable_offset: int
-    def __init__(self, records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., last_stable_offset: _Optional[int] = ...) -> None: ...
+    packed: _record_pb2.PackedRecords
+    def __init__(self, records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., last_stable_offset: _Optional[int] = ..., packed: _Optional[_Union[_record_pb2.PackedRecords, _Mapping]] = ...) -> None: ...
 
 class TailRequest(_message.Message):
-    __slots__ = ("topic", "partitions", "position", "until_end", "limit", "isolation_level", "cursor", "continue_at_gaps")
+    __slots__ = ("topic", "partitions", "position", "until_end", "limit", "isolation_level", "cursor", "continue_at_gaps", "record_format")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
@@ -60,6 +67,7 @@ class TailRequest(_message.Message):
     ISOLATION_LEVEL_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     CONTINUE_AT_GAPS_FIELD_NUMBER: _ClassVar[int]
+    RECORD_FORMAT_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partitions: _containers.RepeatedScalarFieldContainer[int]
     position: _record_pb2.Position
@@ -68,7 +76,8 @@ class TailRequest(_message.Message):
     isolation_level: _record_pb2.IsolationLevel
     cursor: str
     continue_at_gaps: bool
-    def __init__(self, topic: _Optional[str] = ..., partitions: _Optional[_Iterable[int]] = ..., position: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., until_end: bool = ..., limit: _Optional[int] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., cursor: _Optional[str] = ..., continue_at_gaps: bool = ...) -> None: ...
+    record_format: _record_pb2.RecordFormat
+    def __init__(self, topic: _Optional[str] = ..., partitions: _Optional[_Iterable[int]] = ..., position: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., until_end: _Optional[bool] = ..., limit: _Optional[int] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., cursor: _Optional[str] = ..., continue_at_gaps: _Optional[bool] = ..., record_format: _Optional[_Union[_record_pb2.RecordFormat, str]] = ...) -> None: ...
 
 class TailResponse(_message.Message):
     __slots__ = ("batch", "cursor", "gaps", "open_transactions")
@@ -129,7 +138,7 @@ class ConsumeRequest(_message.Message):
     def __init__(self, start: _Optional[_Union[ConsumeStart, _Mapping]] = ..., processed: _Optional[_Union[Processed, _Mapping]] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., pause: _Optional[_Union[Pause, _Mapping]] = ..., resume: _Optional[_Union[Resume, _Mapping]] = ..., seek: _Optional[_Union[Seek, _Mapping]] = ..., released: _Optional[_Union[Released, _Mapping]] = ..., idle: _Optional[_Union[Idle, _Mapping]] = ...) -> None: ...
 
 class ConsumeStart(_message.Message):
-    __slots__ = ("group", "topics", "auto_offset_reset", "credit_records", "instance_id", "rack", "isolation_level", "processing_timeout", "manual_commit", "member_id")
+    __slots__ = ("group", "topics", "auto_offset_reset", "credit_records", "instance_id", "rack", "isolation_level", "processing_timeout", "manual_commit", "member_id", "record_format")
     GROUP_FIELD_NUMBER: _ClassVar[int]
     TOPICS_FIELD_NUMBER: _ClassVar[int]
     AUTO_OFFSET_RESET_FIELD_NUMBER: _ClassVar[int]
@@ -140,6 +149,7 @@ class ConsumeStart(_message.Message):
     PROCESSING_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     MANUAL_COMMIT_FIELD_NUMBER: _ClassVar[int]
     MEMBER_ID_FIELD_NUMBER: _ClassVar[int]
+    RECORD_FORMAT_FIELD_NUMBER: _ClassVar[int]
     group: str
     topics: _containers.RepeatedScalarFieldContainer[str]
     auto_offset_reset: _record_pb2.Position
@@ -150,7 +160,8 @@ class ConsumeStart(_message.Message):
     processing_timeout: _duration_pb2.Duration
     manual_commit: bool
     member_id: str
-    def __init__(self, group: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., auto_offset_reset: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., credit_records: _Optional[int] = ..., instance_id: _Optional[str] = ..., rack: _Optional[str] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., processing_timeout: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ..., manual_commit: bool = ..., member_id: _Optional[str] = ...) -> None: ...
+    record_format: _record_pb2.RecordFormat
+    def __init__(self, group: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., auto_offset_reset: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., credit_records: _Optional[int] = ..., instance_id: _Optional[str] = ..., rack: _Optional[str] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., processing_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., manual_commit: _Optional[bool] = ..., member_id: _Optional[str] = ..., record_format: _Optional[_Union[_record_pb2.RecordFormat, str]] = ...) -> None: ...
 
 class Processed(_message.Message):
     __slots__ = ("offsets",)
@@ -217,20 +228,22 @@ class Assigned(_message.Message):
     def __init__(self, partitions: _Optional[_Iterable[_Union[_record_pb2.PartitionOffset, _Mapping]]] = ...) -> None: ...
 
 class ConsumedBatch(_message.Message):
-    __slots__ = ("topic", "partition", "records", "member", "origin", "is_window_full")
+    __slots__ = ("topic", "partition", "records", "member", "origin", "is_window_full", "packed")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
     IS_WINDOW_FULL_FIELD_NUMBER: _ClassVar[int]
+    PACKED_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     records: _containers.RepeatedCompositeFieldContainer[_record_pb2.Record]
     member: _record_pb2.MemberEpoch
     origin: str
     is_window_full: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., member: _Optional[_Union[_record_pb2.MemberEpoch, _Mapping]] = ..., origin: _Optional[str] = ..., is_window_full: bool = ...) -> None: ...
+    packed: _record_pb2.PackedRecords
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., member: _Optional[_Union[_record_pb2.MemberEpoch, _Mapping]] = ..., origin: _Optional[str] = ..., is_window_full: _Optional[bool] = ..., packed: _Optional[_Union[_record_pb2.PackedRecords, _Mapping]] = ...) -> None: ...
 
 class Revoking(_message.Message):
     __slots__ = ("partitions", "deadline")
@@ -238,7 +251,7 @@ class Revoking(_message.Message):
     DEADLINE_FIELD_NUMBER: _ClassVar[int]
     partitions: _containers.RepeatedCompositeFieldContainer[_record_pb2.TopicPartition]
     deadline: _timestamp_pb2.Timestamp
-    def __init__(self, partitions: _Optional[_Iterable[_Union[_record_pb2.TopicPartition, _Mapping]]] = ..., deadline: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    def __init__(self, partitions: _Optional[_Iterable[_Union[_record_pb2.TopicPartition, _Mapping]]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class Revoked(_message.Message):
     __slots__ = ("partitions",)

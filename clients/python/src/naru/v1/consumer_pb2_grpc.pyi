@@ -3,141 +3,125 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.v1.consumer_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.v1 import consumer_pb2 as _consumer_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class ConsumerServiceStub:
     """Consumes records. Any broker serves all partitions and handles leader failover. See
     naru.admin.v1.ClusterService for the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    Fetch: grpc.UnaryUnaryMultiCallable[
-        naru.v1.consumer_pb2.FetchRequest,
-        naru.v1.consumer_pb2.FetchResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> ConsumerServiceAsyncStub: ...
+    Fetch: _grpc.UnaryUnaryMultiCallable[_consumer_pb2.FetchRequest, _consumer_pb2.FetchResponse]
     """Fetches records from one partition, waiting up to `max_wait` if none are available. If the
     offset is not in the log, fails with OUT_OF_RANGE and a Gap among the error details.
     """
-
-    Tail: grpc.UnaryStreamMultiCallable[
-        naru.v1.consumer_pb2.TailRequest,
-        naru.v1.consumer_pb2.TailResponse,
-    ]
+    Tail: _grpc.UnaryStreamMultiCallable[_consumer_pb2.TailRequest, _consumer_pb2.TailResponse]
     """Streams the records of a topic without a group. To resume after a failure, repeat the request
     on any broker with the last `cursor`. At a gap, the stream fails with OUT_OF_RANGE and a Gap
     among the error details, unless `continue_at_gaps` is set.
     """
-
-    Consume: grpc.StreamStreamMultiCallable[
-        naru.v1.consumer_pb2.ConsumeRequest,
-        naru.v1.consumer_pb2.ConsumeResponse,
-    ]
+    Consume: _grpc.StreamStreamMultiCallable[_consumer_pb2.ConsumeRequest, _consumer_pb2.ConsumeResponse]
     """Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
     is at least once. When the client ends the stream, the broker commits the processed offsets and
     leaves the group. If the member loses its partitions without a revocation, the stream fails
     with ABORTED. After any failure, discard the unprocessed records and open a new stream.
     """
-
-    CommitOffsets: grpc.UnaryUnaryMultiCallable[
-        naru.v1.consumer_pb2.CommitOffsetsRequest,
-        naru.v1.consumer_pb2.CommitOffsetsResponse,
-    ]
+    CommitOffsets: _grpc.UnaryUnaryMultiCallable[_consumer_pb2.CommitOffsetsRequest, _consumer_pb2.CommitOffsetsResponse]
     """Commits offsets for an empty group, for applications that consume with Fetch or Tail."""
 
-class ConsumerServiceAsyncStub:
+@_typing.type_check_only
+class ConsumerServiceAsyncStub(ConsumerServiceStub):
     """Consumes records. Any broker serves all partitions and handles leader failover. See
     naru.admin.v1.ClusterService for the error model.
     """
 
-    Fetch: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.consumer_pb2.FetchRequest,
-        naru.v1.consumer_pb2.FetchResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    Fetch: _aio.UnaryUnaryMultiCallable[_consumer_pb2.FetchRequest, _consumer_pb2.FetchResponse]  # type: ignore[assignment]
     """Fetches records from one partition, waiting up to `max_wait` if none are available. If the
     offset is not in the log, fails with OUT_OF_RANGE and a Gap among the error details.
     """
-
-    Tail: grpc.aio.UnaryStreamMultiCallable[
-        naru.v1.consumer_pb2.TailRequest,
-        naru.v1.consumer_pb2.TailResponse,
-    ]
+    Tail: _aio.UnaryStreamMultiCallable[_consumer_pb2.TailRequest, _consumer_pb2.TailResponse]  # type: ignore[assignment]
     """Streams the records of a topic without a group. To resume after a failure, repeat the request
     on any broker with the last `cursor`. At a gap, the stream fails with OUT_OF_RANGE and a Gap
     among the error details, unless `continue_at_gaps` is set.
     """
-
-    Consume: grpc.aio.StreamStreamMultiCallable[
-        naru.v1.consumer_pb2.ConsumeRequest,
-        naru.v1.consumer_pb2.ConsumeResponse,
-    ]
+    Consume: _aio.StreamStreamMultiCallable[_consumer_pb2.ConsumeRequest, _consumer_pb2.ConsumeResponse]  # type: ignore[assignment]
     """Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
     is at least once. When the client ends the stream, the broker commits the processed offsets and
     leaves the group. If the member loses its partitions without a revocation, the stream fails
     with ABORTED. After any failure, discard the unprocessed records and open a new stream.
     """
-
-    CommitOffsets: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.consumer_pb2.CommitOffsetsRequest,
-        naru.v1.consumer_pb2.CommitOffsetsResponse,
-    ]
+    CommitOffsets: _aio.UnaryUnaryMultiCallable[_consumer_pb2.CommitOffsetsRequest, _consumer_pb2.CommitOffsetsResponse]  # type: ignore[assignment]
     """Commits offsets for an empty group, for applications that consume with Fetch or Tail."""
 
-class ConsumerServiceServicer(metaclass=abc.ABCMeta):
+class ConsumerServiceServicer(metaclass=_abc_1.ABCMeta):
     """Consumes records. Any broker serves all partitions and handles leader failover. See
     naru.admin.v1.ClusterService for the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Fetch(
         self,
-        request: naru.v1.consumer_pb2.FetchRequest,
+        request: _consumer_pb2.FetchRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.consumer_pb2.FetchResponse, collections.abc.Awaitable[naru.v1.consumer_pb2.FetchResponse]]:
+    ) -> _typing.Union[_consumer_pb2.FetchResponse, _abc.Awaitable[_consumer_pb2.FetchResponse]]:
         """Fetches records from one partition, waiting up to `max_wait` if none are available. If the
         offset is not in the log, fails with OUT_OF_RANGE and a Gap among the error details.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Tail(
         self,
-        request: naru.v1.consumer_pb2.TailRequest,
+        request: _consumer_pb2.TailRequest,
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.consumer_pb2.TailResponse], collections.abc.AsyncIterator[naru.v1.consumer_pb2.TailResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_consumer_pb2.TailResponse], _abc.AsyncIterator[_consumer_pb2.TailResponse]]:
         """Streams the records of a topic without a group. To resume after a failure, repeat the request
         on any broker with the last `cursor`. At a gap, the stream fails with OUT_OF_RANGE and a Gap
         among the error details, unless `continue_at_gaps` is set.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Consume(
         self,
-        request_iterator: _MaybeAsyncIterator[naru.v1.consumer_pb2.ConsumeRequest],
+        request_iterator: _MaybeAsyncIterator[_consumer_pb2.ConsumeRequest],
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.consumer_pb2.ConsumeResponse], collections.abc.AsyncIterator[naru.v1.consumer_pb2.ConsumeResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_consumer_pb2.ConsumeResponse], _abc.AsyncIterator[_consumer_pb2.ConsumeResponse]]:
         """Consumes topics as a member of a consumer group, which may also contain Kafka clients. Delivery
         is at least once. When the client ends the stream, the broker commits the processed offsets and
         leaves the group. If the member loses its partitions without a revocation, the stream fails
         with ABORTED. After any failure, discard the unprocessed records and open a new stream.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def CommitOffsets(
         self,
-        request: naru.v1.consumer_pb2.CommitOffsetsRequest,
+        request: _consumer_pb2.CommitOffsetsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.consumer_pb2.CommitOffsetsResponse, collections.abc.Awaitable[naru.v1.consumer_pb2.CommitOffsetsResponse]]:
+    ) -> _typing.Union[_consumer_pb2.CommitOffsetsResponse, _abc.Awaitable[_consumer_pb2.CommitOffsetsResponse]]:
         """Commits offsets for an empty group, for applications that consume with Fetch or Tail."""
 
-def add_ConsumerServiceServicer_to_server(servicer: ConsumerServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_ConsumerServiceServicer_to_server(servicer: ConsumerServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

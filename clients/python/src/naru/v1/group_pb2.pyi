@@ -3,7 +3,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -138,7 +139,7 @@ class SeekGroupRequest(_message.Message):
     to: _record_pb2.Position
     topics: _containers.RepeatedScalarFieldContainer[str]
     validate_only: bool
-    def __init__(self, group: _Optional[str] = ..., to: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., topics: _Optional[_Iterable[str]] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, group: _Optional[str] = ..., to: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., topics: _Optional[_Iterable[str]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class SeekGroupResponse(_message.Message):
     __slots__ = ("offsets",)
@@ -164,7 +165,7 @@ class DeleteGroupRequest(_message.Message):
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
     group: str
     validate_only: bool
-    def __init__(self, group: _Optional[str] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, group: _Optional[str] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class DeleteGroupResponse(_message.Message):
     __slots__ = ()

@@ -3,180 +3,140 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.v1.group_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.v1 import group_pb2 as _group_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class GroupServiceStub:
     """Administers consumer groups of either protocol. See naru.admin.v1.ClusterService for the error
     model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    ListGroups: grpc.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.ListGroupsRequest,
-        naru.v1.group_pb2.ListGroupsResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> GroupServiceAsyncStub: ...
+    ListGroups: _grpc.UnaryUnaryMultiCallable[_group_pb2.ListGroupsRequest, _group_pb2.ListGroupsResponse]
     """Lists groups, sorted by id."""
-
-    GetGroup: grpc.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.GetGroupRequest,
-        naru.v1.group_pb2.GetGroupResponse,
-    ]
+    GetGroup: _grpc.UnaryUnaryMultiCallable[_group_pb2.GetGroupRequest, _group_pb2.GetGroupResponse]
     """Describes a group and its members."""
-
-    WatchGroup: grpc.UnaryStreamMultiCallable[
-        naru.v1.group_pb2.WatchGroupRequest,
-        naru.v1.group_pb2.WatchGroupResponse,
-    ]
+    WatchGroup: _grpc.UnaryStreamMultiCallable[_group_pb2.WatchGroupRequest, _group_pb2.WatchGroupResponse]
     """Streams the state and offsets of a group, initially and on change, at most once per second.
     Fails with NOT_FOUND when the group is deleted.
     """
-
-    GetGroupOffsets: grpc.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.GetGroupOffsetsRequest,
-        naru.v1.group_pb2.GetGroupOffsetsResponse,
-    ]
+    GetGroupOffsets: _grpc.UnaryUnaryMultiCallable[_group_pb2.GetGroupOffsetsRequest, _group_pb2.GetGroupOffsetsResponse]
     """Returns the committed offset and lag of each partition."""
-
-    SeekGroup: grpc.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.SeekGroupRequest,
-        naru.v1.group_pb2.SeekGroupResponse,
-    ]
+    SeekGroup: _grpc.UnaryUnaryMultiCallable[_group_pb2.SeekGroupRequest, _group_pb2.SeekGroupResponse]
     """Resets the offsets of an empty group."""
-
-    DeleteGroup: grpc.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.DeleteGroupRequest,
-        naru.v1.group_pb2.DeleteGroupResponse,
-    ]
+    DeleteGroup: _grpc.UnaryUnaryMultiCallable[_group_pb2.DeleteGroupRequest, _group_pb2.DeleteGroupResponse]
     """Deletes an empty group and its offsets."""
-
-    DeleteGroupOffsets: grpc.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.DeleteGroupOffsetsRequest,
-        naru.v1.group_pb2.DeleteGroupOffsetsResponse,
-    ]
+    DeleteGroupOffsets: _grpc.UnaryUnaryMultiCallable[_group_pb2.DeleteGroupOffsetsRequest, _group_pb2.DeleteGroupOffsetsResponse]
     """Deletes committed offsets of topics to which the group is not subscribed."""
 
-class GroupServiceAsyncStub:
+@_typing.type_check_only
+class GroupServiceAsyncStub(GroupServiceStub):
     """Administers consumer groups of either protocol. See naru.admin.v1.ClusterService for the error
     model.
     """
 
-    ListGroups: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.ListGroupsRequest,
-        naru.v1.group_pb2.ListGroupsResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    ListGroups: _aio.UnaryUnaryMultiCallable[_group_pb2.ListGroupsRequest, _group_pb2.ListGroupsResponse]  # type: ignore[assignment]
     """Lists groups, sorted by id."""
-
-    GetGroup: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.GetGroupRequest,
-        naru.v1.group_pb2.GetGroupResponse,
-    ]
+    GetGroup: _aio.UnaryUnaryMultiCallable[_group_pb2.GetGroupRequest, _group_pb2.GetGroupResponse]  # type: ignore[assignment]
     """Describes a group and its members."""
-
-    WatchGroup: grpc.aio.UnaryStreamMultiCallable[
-        naru.v1.group_pb2.WatchGroupRequest,
-        naru.v1.group_pb2.WatchGroupResponse,
-    ]
+    WatchGroup: _aio.UnaryStreamMultiCallable[_group_pb2.WatchGroupRequest, _group_pb2.WatchGroupResponse]  # type: ignore[assignment]
     """Streams the state and offsets of a group, initially and on change, at most once per second.
     Fails with NOT_FOUND when the group is deleted.
     """
-
-    GetGroupOffsets: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.GetGroupOffsetsRequest,
-        naru.v1.group_pb2.GetGroupOffsetsResponse,
-    ]
+    GetGroupOffsets: _aio.UnaryUnaryMultiCallable[_group_pb2.GetGroupOffsetsRequest, _group_pb2.GetGroupOffsetsResponse]  # type: ignore[assignment]
     """Returns the committed offset and lag of each partition."""
-
-    SeekGroup: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.SeekGroupRequest,
-        naru.v1.group_pb2.SeekGroupResponse,
-    ]
+    SeekGroup: _aio.UnaryUnaryMultiCallable[_group_pb2.SeekGroupRequest, _group_pb2.SeekGroupResponse]  # type: ignore[assignment]
     """Resets the offsets of an empty group."""
-
-    DeleteGroup: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.DeleteGroupRequest,
-        naru.v1.group_pb2.DeleteGroupResponse,
-    ]
+    DeleteGroup: _aio.UnaryUnaryMultiCallable[_group_pb2.DeleteGroupRequest, _group_pb2.DeleteGroupResponse]  # type: ignore[assignment]
     """Deletes an empty group and its offsets."""
-
-    DeleteGroupOffsets: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.group_pb2.DeleteGroupOffsetsRequest,
-        naru.v1.group_pb2.DeleteGroupOffsetsResponse,
-    ]
+    DeleteGroupOffsets: _aio.UnaryUnaryMultiCallable[_group_pb2.DeleteGroupOffsetsRequest, _group_pb2.DeleteGroupOffsetsResponse]  # type: ignore[assignment]
     """Deletes committed offsets of topics to which the group is not subscribed."""
 
-class GroupServiceServicer(metaclass=abc.ABCMeta):
+class GroupServiceServicer(metaclass=_abc_1.ABCMeta):
     """Administers consumer groups of either protocol. See naru.admin.v1.ClusterService for the error
     model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ListGroups(
         self,
-        request: naru.v1.group_pb2.ListGroupsRequest,
+        request: _group_pb2.ListGroupsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.group_pb2.ListGroupsResponse, collections.abc.Awaitable[naru.v1.group_pb2.ListGroupsResponse]]:
+    ) -> _typing.Union[_group_pb2.ListGroupsResponse, _abc.Awaitable[_group_pb2.ListGroupsResponse]]:
         """Lists groups, sorted by id."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetGroup(
         self,
-        request: naru.v1.group_pb2.GetGroupRequest,
+        request: _group_pb2.GetGroupRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.group_pb2.GetGroupResponse, collections.abc.Awaitable[naru.v1.group_pb2.GetGroupResponse]]:
+    ) -> _typing.Union[_group_pb2.GetGroupResponse, _abc.Awaitable[_group_pb2.GetGroupResponse]]:
         """Describes a group and its members."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def WatchGroup(
         self,
-        request: naru.v1.group_pb2.WatchGroupRequest,
+        request: _group_pb2.WatchGroupRequest,
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.group_pb2.WatchGroupResponse], collections.abc.AsyncIterator[naru.v1.group_pb2.WatchGroupResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_group_pb2.WatchGroupResponse], _abc.AsyncIterator[_group_pb2.WatchGroupResponse]]:
         """Streams the state and offsets of a group, initially and on change, at most once per second.
         Fails with NOT_FOUND when the group is deleted.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetGroupOffsets(
         self,
-        request: naru.v1.group_pb2.GetGroupOffsetsRequest,
+        request: _group_pb2.GetGroupOffsetsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.group_pb2.GetGroupOffsetsResponse, collections.abc.Awaitable[naru.v1.group_pb2.GetGroupOffsetsResponse]]:
+    ) -> _typing.Union[_group_pb2.GetGroupOffsetsResponse, _abc.Awaitable[_group_pb2.GetGroupOffsetsResponse]]:
         """Returns the committed offset and lag of each partition."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def SeekGroup(
         self,
-        request: naru.v1.group_pb2.SeekGroupRequest,
+        request: _group_pb2.SeekGroupRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.group_pb2.SeekGroupResponse, collections.abc.Awaitable[naru.v1.group_pb2.SeekGroupResponse]]:
+    ) -> _typing.Union[_group_pb2.SeekGroupResponse, _abc.Awaitable[_group_pb2.SeekGroupResponse]]:
         """Resets the offsets of an empty group."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def DeleteGroup(
         self,
-        request: naru.v1.group_pb2.DeleteGroupRequest,
+        request: _group_pb2.DeleteGroupRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.group_pb2.DeleteGroupResponse, collections.abc.Awaitable[naru.v1.group_pb2.DeleteGroupResponse]]:
+    ) -> _typing.Union[_group_pb2.DeleteGroupResponse, _abc.Awaitable[_group_pb2.DeleteGroupResponse]]:
         """Deletes an empty group and its offsets."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def DeleteGroupOffsets(
         self,
-        request: naru.v1.group_pb2.DeleteGroupOffsetsRequest,
+        request: _group_pb2.DeleteGroupOffsetsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.group_pb2.DeleteGroupOffsetsResponse, collections.abc.Awaitable[naru.v1.group_pb2.DeleteGroupOffsetsResponse]]:
+    ) -> _typing.Union[_group_pb2.DeleteGroupOffsetsResponse, _abc.Awaitable[_group_pb2.DeleteGroupOffsetsResponse]]:
         """Deletes committed offsets of topics to which the group is not subscribed."""
 
-def add_GroupServiceServicer_to_server(servicer: GroupServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_GroupServiceServicer_to_server(servicer: GroupServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -3,54 +3,62 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.v1.kafka_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.v1 import kafka_pb2 as _kafka_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class KafkaServiceStub:
     """Tunnels the Kafka protocol for clients that can reach only the gRPC port, such as through a
     proxy.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    Connect: grpc.StreamStreamMultiCallable[
-        naru.v1.kafka_pb2.ConnectRequest,
-        naru.v1.kafka_pb2.ConnectResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> KafkaServiceAsyncStub: ...
+    Connect: _grpc.StreamStreamMultiCallable[_kafka_pb2.ConnectRequest, _kafka_pb2.ConnectResponse]
     """Carries one Kafka connection, on which Metadata responses advertise the brokers' gRPC ports."""
 
-class KafkaServiceAsyncStub:
+@_typing.type_check_only
+class KafkaServiceAsyncStub(KafkaServiceStub):
     """Tunnels the Kafka protocol for clients that can reach only the gRPC port, such as through a
     proxy.
     """
 
-    Connect: grpc.aio.StreamStreamMultiCallable[
-        naru.v1.kafka_pb2.ConnectRequest,
-        naru.v1.kafka_pb2.ConnectResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    Connect: _aio.StreamStreamMultiCallable[_kafka_pb2.ConnectRequest, _kafka_pb2.ConnectResponse]  # type: ignore[assignment]
     """Carries one Kafka connection, on which Metadata responses advertise the brokers' gRPC ports."""
 
-class KafkaServiceServicer(metaclass=abc.ABCMeta):
+class KafkaServiceServicer(metaclass=_abc_1.ABCMeta):
     """Tunnels the Kafka protocol for clients that can reach only the gRPC port, such as through a
     proxy.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Connect(
         self,
-        request_iterator: _MaybeAsyncIterator[naru.v1.kafka_pb2.ConnectRequest],
+        request_iterator: _MaybeAsyncIterator[_kafka_pb2.ConnectRequest],
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.kafka_pb2.ConnectResponse], collections.abc.AsyncIterator[naru.v1.kafka_pb2.ConnectResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_kafka_pb2.ConnectResponse], _abc.AsyncIterator[_kafka_pb2.ConnectResponse]]:
         """Carries one Kafka connection, on which Metadata responses advertise the brokers' gRPC ports."""
 
-def add_KafkaServiceServicer_to_server(servicer: KafkaServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_KafkaServiceServicer_to_server(servicer: KafkaServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -2,7 +2,8 @@ from naru.v1 import record_pb2 as _record_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -18,7 +19,7 @@ class Broker(_message.Message):
     is_fenced: bool
     grpc_address: str
     kafka_listeners: _containers.RepeatedCompositeFieldContainer[KafkaListener]
-    def __init__(self, node_id: _Optional[int] = ..., rack: _Optional[str] = ..., is_fenced: bool = ..., grpc_address: _Optional[str] = ..., kafka_listeners: _Optional[_Iterable[_Union[KafkaListener, _Mapping]]] = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., rack: _Optional[str] = ..., is_fenced: _Optional[bool] = ..., grpc_address: _Optional[str] = ..., kafka_listeners: _Optional[_Iterable[_Union[KafkaListener, _Mapping]]] = ...) -> None: ...
 
 class KafkaListener(_message.Message):
     __slots__ = ("name", "address")
@@ -38,7 +39,7 @@ class Topic(_message.Message):
     topic_id: str
     is_internal: bool
     partitions: _containers.RepeatedCompositeFieldContainer[Partition]
-    def __init__(self, name: _Optional[str] = ..., topic_id: _Optional[str] = ..., is_internal: bool = ..., partitions: _Optional[_Iterable[_Union[Partition, _Mapping]]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., topic_id: _Optional[str] = ..., is_internal: _Optional[bool] = ..., partitions: _Optional[_Iterable[_Union[Partition, _Mapping]]] = ...) -> None: ...
 
 class Partition(_message.Message):
     __slots__ = ("partition", "leader_id", "leader_epoch", "replica_ids", "isr_ids")
@@ -82,7 +83,7 @@ class ListTopicsRequest(_message.Message):
     page_token: str
     prefix: str
     include_internal: bool
-    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., prefix: _Optional[str] = ..., include_internal: bool = ...) -> None: ...
+    def __init__(self, page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., prefix: _Optional[str] = ..., include_internal: _Optional[bool] = ...) -> None: ...
 
 class ListTopicsResponse(_message.Message):
     __slots__ = ("topics", "next_page_token")
@@ -166,4 +167,4 @@ class WatchMetadataResponse(_message.Message):
     deleted_topics: _containers.RepeatedScalarFieldContainer[str]
     removed_broker_ids: _containers.RepeatedScalarFieldContainer[int]
     is_complete: bool
-    def __init__(self, brokers: _Optional[_Iterable[_Union[Broker, _Mapping]]] = ..., topics: _Optional[_Iterable[_Union[Topic, _Mapping]]] = ..., deleted_topics: _Optional[_Iterable[str]] = ..., removed_broker_ids: _Optional[_Iterable[int]] = ..., is_complete: bool = ...) -> None: ...
+    def __init__(self, brokers: _Optional[_Iterable[_Union[Broker, _Mapping]]] = ..., topics: _Optional[_Iterable[_Union[Topic, _Mapping]]] = ..., deleted_topics: _Optional[_Iterable[str]] = ..., removed_broker_ids: _Optional[_Iterable[int]] = ..., is_complete: _Optional[bool] = ...) -> None: ...

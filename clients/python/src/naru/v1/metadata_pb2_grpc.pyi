@@ -3,166 +3,134 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.v1.metadata_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.v1 import metadata_pb2 as _metadata_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class MetadataServiceStub:
     """Cluster and topic metadata. Any broker responds from its metadata cache, which may be briefly
     stale. See naru.admin.v1.ClusterService for the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    GetCluster: grpc.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.GetClusterRequest,
-        naru.v1.metadata_pb2.GetClusterResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> MetadataServiceAsyncStub: ...
+    GetCluster: _grpc.UnaryUnaryMultiCallable[_metadata_pb2.GetClusterRequest, _metadata_pb2.GetClusterResponse]
     """Describes the cluster, its brokers and its limits."""
-
-    ListTopics: grpc.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.ListTopicsRequest,
-        naru.v1.metadata_pb2.ListTopicsResponse,
-    ]
+    ListTopics: _grpc.UnaryUnaryMultiCallable[_metadata_pb2.ListTopicsRequest, _metadata_pb2.ListTopicsResponse]
     """Lists topics, sorted by name."""
-
-    GetTopic: grpc.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.GetTopicRequest,
-        naru.v1.metadata_pb2.GetTopicResponse,
-    ]
+    GetTopic: _grpc.UnaryUnaryMultiCallable[_metadata_pb2.GetTopicRequest, _metadata_pb2.GetTopicResponse]
     """Describes a topic."""
-
-    LocatePartitions: grpc.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.LocatePartitionsRequest,
-        naru.v1.metadata_pb2.LocatePartitionsResponse,
-    ]
+    LocatePartitions: _grpc.UnaryUnaryMultiCallable[_metadata_pb2.LocatePartitionsRequest, _metadata_pb2.LocatePartitionsResponse]
     """Returns the partition leaders. Connecting to the leader directly saves a network hop."""
-
-    ListOffsets: grpc.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.ListOffsetsRequest,
-        naru.v1.metadata_pb2.ListOffsetsResponse,
-    ]
+    ListOffsets: _grpc.UnaryUnaryMultiCallable[_metadata_pb2.ListOffsetsRequest, _metadata_pb2.ListOffsetsResponse]
     """Looks up offsets by position or timestamp."""
-
-    WatchMetadata: grpc.UnaryStreamMultiCallable[
-        naru.v1.metadata_pb2.WatchMetadataRequest,
-        naru.v1.metadata_pb2.WatchMetadataResponse,
-    ]
+    WatchMetadata: _grpc.UnaryStreamMultiCallable[_metadata_pb2.WatchMetadataRequest, _metadata_pb2.WatchMetadataResponse]
     """Streams a snapshot of brokers and topics, then changes, which are coalesced for slow clients.
     After reconnecting, treat anything not received by the first `is_complete` as deleted. Fails
     with THROTTLING_QUOTA_EXCEEDED if the client stops reading for 30 seconds or the broker already
     has 100 watchers.
     """
 
-class MetadataServiceAsyncStub:
+@_typing.type_check_only
+class MetadataServiceAsyncStub(MetadataServiceStub):
     """Cluster and topic metadata. Any broker responds from its metadata cache, which may be briefly
     stale. See naru.admin.v1.ClusterService for the error model.
     """
 
-    GetCluster: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.GetClusterRequest,
-        naru.v1.metadata_pb2.GetClusterResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    GetCluster: _aio.UnaryUnaryMultiCallable[_metadata_pb2.GetClusterRequest, _metadata_pb2.GetClusterResponse]  # type: ignore[assignment]
     """Describes the cluster, its brokers and its limits."""
-
-    ListTopics: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.ListTopicsRequest,
-        naru.v1.metadata_pb2.ListTopicsResponse,
-    ]
+    ListTopics: _aio.UnaryUnaryMultiCallable[_metadata_pb2.ListTopicsRequest, _metadata_pb2.ListTopicsResponse]  # type: ignore[assignment]
     """Lists topics, sorted by name."""
-
-    GetTopic: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.GetTopicRequest,
-        naru.v1.metadata_pb2.GetTopicResponse,
-    ]
+    GetTopic: _aio.UnaryUnaryMultiCallable[_metadata_pb2.GetTopicRequest, _metadata_pb2.GetTopicResponse]  # type: ignore[assignment]
     """Describes a topic."""
-
-    LocatePartitions: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.LocatePartitionsRequest,
-        naru.v1.metadata_pb2.LocatePartitionsResponse,
-    ]
+    LocatePartitions: _aio.UnaryUnaryMultiCallable[_metadata_pb2.LocatePartitionsRequest, _metadata_pb2.LocatePartitionsResponse]  # type: ignore[assignment]
     """Returns the partition leaders. Connecting to the leader directly saves a network hop."""
-
-    ListOffsets: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.metadata_pb2.ListOffsetsRequest,
-        naru.v1.metadata_pb2.ListOffsetsResponse,
-    ]
+    ListOffsets: _aio.UnaryUnaryMultiCallable[_metadata_pb2.ListOffsetsRequest, _metadata_pb2.ListOffsetsResponse]  # type: ignore[assignment]
     """Looks up offsets by position or timestamp."""
-
-    WatchMetadata: grpc.aio.UnaryStreamMultiCallable[
-        naru.v1.metadata_pb2.WatchMetadataRequest,
-        naru.v1.metadata_pb2.WatchMetadataResponse,
-    ]
+    WatchMetadata: _aio.UnaryStreamMultiCallable[_metadata_pb2.WatchMetadataRequest, _metadata_pb2.WatchMetadataResponse]  # type: ignore[assignment]
     """Streams a snapshot of brokers and topics, then changes, which are coalesced for slow clients.
     After reconnecting, treat anything not received by the first `is_complete` as deleted. Fails
     with THROTTLING_QUOTA_EXCEEDED if the client stops reading for 30 seconds or the broker already
     has 100 watchers.
     """
 
-class MetadataServiceServicer(metaclass=abc.ABCMeta):
+class MetadataServiceServicer(metaclass=_abc_1.ABCMeta):
     """Cluster and topic metadata. Any broker responds from its metadata cache, which may be briefly
     stale. See naru.admin.v1.ClusterService for the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetCluster(
         self,
-        request: naru.v1.metadata_pb2.GetClusterRequest,
+        request: _metadata_pb2.GetClusterRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.metadata_pb2.GetClusterResponse, collections.abc.Awaitable[naru.v1.metadata_pb2.GetClusterResponse]]:
+    ) -> _typing.Union[_metadata_pb2.GetClusterResponse, _abc.Awaitable[_metadata_pb2.GetClusterResponse]]:
         """Describes the cluster, its brokers and its limits."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ListTopics(
         self,
-        request: naru.v1.metadata_pb2.ListTopicsRequest,
+        request: _metadata_pb2.ListTopicsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.metadata_pb2.ListTopicsResponse, collections.abc.Awaitable[naru.v1.metadata_pb2.ListTopicsResponse]]:
+    ) -> _typing.Union[_metadata_pb2.ListTopicsResponse, _abc.Awaitable[_metadata_pb2.ListTopicsResponse]]:
         """Lists topics, sorted by name."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetTopic(
         self,
-        request: naru.v1.metadata_pb2.GetTopicRequest,
+        request: _metadata_pb2.GetTopicRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.metadata_pb2.GetTopicResponse, collections.abc.Awaitable[naru.v1.metadata_pb2.GetTopicResponse]]:
+    ) -> _typing.Union[_metadata_pb2.GetTopicResponse, _abc.Awaitable[_metadata_pb2.GetTopicResponse]]:
         """Describes a topic."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def LocatePartitions(
         self,
-        request: naru.v1.metadata_pb2.LocatePartitionsRequest,
+        request: _metadata_pb2.LocatePartitionsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.metadata_pb2.LocatePartitionsResponse, collections.abc.Awaitable[naru.v1.metadata_pb2.LocatePartitionsResponse]]:
+    ) -> _typing.Union[_metadata_pb2.LocatePartitionsResponse, _abc.Awaitable[_metadata_pb2.LocatePartitionsResponse]]:
         """Returns the partition leaders. Connecting to the leader directly saves a network hop."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ListOffsets(
         self,
-        request: naru.v1.metadata_pb2.ListOffsetsRequest,
+        request: _metadata_pb2.ListOffsetsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.metadata_pb2.ListOffsetsResponse, collections.abc.Awaitable[naru.v1.metadata_pb2.ListOffsetsResponse]]:
+    ) -> _typing.Union[_metadata_pb2.ListOffsetsResponse, _abc.Awaitable[_metadata_pb2.ListOffsetsResponse]]:
         """Looks up offsets by position or timestamp."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def WatchMetadata(
         self,
-        request: naru.v1.metadata_pb2.WatchMetadataRequest,
+        request: _metadata_pb2.WatchMetadataRequest,
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.metadata_pb2.WatchMetadataResponse], collections.abc.AsyncIterator[naru.v1.metadata_pb2.WatchMetadataResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_metadata_pb2.WatchMetadataResponse], _abc.AsyncIterator[_metadata_pb2.WatchMetadataResponse]]:
         """Streams a snapshot of brokers and topics, then changes, which are coalesced for slow clients.
         After reconnecting, treat anything not received by the first `is_complete` as deleted. Fails
         with THROTTLING_QUOTA_EXCEEDED if the client stops reading for 30 seconds or the broker already
         has 100 watchers.
         """
 
-def add_MetadataServiceServicer_to_server(servicer: MetadataServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_MetadataServiceServicer_to_server(servicer: MetadataServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -3,7 +3,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -56,7 +57,7 @@ class ProduceRequest(_message.Message):
     acks: Acks
     compression: Compression
     is_replacement: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., idempotency_key: _Optional[str] = ..., acks: _Optional[_Union[Acks, str]] = ..., compression: _Optional[_Union[Compression, str]] = ..., is_replacement: bool = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., idempotency_key: _Optional[str] = ..., acks: _Optional[_Union[Acks, str]] = ..., compression: _Optional[_Union[Compression, str]] = ..., is_replacement: _Optional[bool] = ...) -> None: ...
 
 class ProduceResponse(_message.Message):
     __slots__ = ("records", "errors")
@@ -96,7 +97,7 @@ class ProduceError(_message.Message):
     is_outcome_unknown: bool
     record_errors: _containers.RepeatedCompositeFieldContainer[RecordError]
     partition: int
-    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., is_retriable: bool = ..., is_outcome_unknown: bool = ..., record_errors: _Optional[_Iterable[_Union[RecordError, _Mapping]]] = ..., partition: _Optional[int] = ...) -> None: ...
+    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., is_retriable: _Optional[bool] = ..., is_outcome_unknown: _Optional[bool] = ..., record_errors: _Optional[_Iterable[_Union[RecordError, _Mapping]]] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class RecordError(_message.Message):
     __slots__ = ("index", "message")

@@ -3,116 +3,108 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.v1.producer_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.v1 import producer_pb2 as _producer_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class ProducerServiceStub:
     """Produces records. Any broker accepts records, forwards them to the partition leaders and retries
     across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    Produce: grpc.UnaryUnaryMultiCallable[
-        naru.v1.producer_pb2.ProduceRequest,
-        naru.v1.producer_pb2.ProduceResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> ProducerServiceAsyncStub: ...
+    Produce: _grpc.UnaryUnaryMultiCallable[_producer_pb2.ProduceRequest, _producer_pb2.ProduceResponse]
     """Writes records to a topic and returns once they are acknowledged. Writes are atomic per
     partition. If the call fails after it has written to some partitions, its status has a
     PartialWrite detail. The BadRequest detail of an INVALID_RECORD names up to five
     `records[INDEX]`.
     """
-
-    ProduceStream: grpc.StreamStreamMultiCallable[
-        naru.v1.producer_pb2.ProduceRequest,
-        naru.v1.producer_pb2.ProduceResponse,
-    ]
+    ProduceStream: _grpc.StreamStreamMultiCallable[_producer_pb2.ProduceRequest, _producer_pb2.ProduceResponse]
     """Like Produce, but pipelined: each partition is written in request order, and responses arrive
     in request order. After the first failure, the broker responds to the requests that it has
     started, and ends the stream with the status of that failure. To continue without duplicates
     or reordering, send the requests that have not succeeded again, in order and with their
     idempotency keys, on a new stream.
     """
-
-    Transact: grpc.StreamStreamMultiCallable[
-        naru.v1.producer_pb2.TransactRequest,
-        naru.v1.producer_pb2.TransactResponse,
-    ]
+    Transact: _grpc.StreamStreamMultiCallable[_producer_pb2.TransactRequest, _producer_pb2.TransactResponse]
     """Runs transactions, one after another: atomic writes to any topics together with offset commits.
     Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
     was sent but not confirmed may have succeeded: start a new stream, then resume from the
     committed offsets.
     """
 
-class ProducerServiceAsyncStub:
+@_typing.type_check_only
+class ProducerServiceAsyncStub(ProducerServiceStub):
     """Produces records. Any broker accepts records, forwards them to the partition leaders and retries
     across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
     """
 
-    Produce: grpc.aio.UnaryUnaryMultiCallable[
-        naru.v1.producer_pb2.ProduceRequest,
-        naru.v1.producer_pb2.ProduceResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    Produce: _aio.UnaryUnaryMultiCallable[_producer_pb2.ProduceRequest, _producer_pb2.ProduceResponse]  # type: ignore[assignment]
     """Writes records to a topic and returns once they are acknowledged. Writes are atomic per
     partition. If the call fails after it has written to some partitions, its status has a
     PartialWrite detail. The BadRequest detail of an INVALID_RECORD names up to five
     `records[INDEX]`.
     """
-
-    ProduceStream: grpc.aio.StreamStreamMultiCallable[
-        naru.v1.producer_pb2.ProduceRequest,
-        naru.v1.producer_pb2.ProduceResponse,
-    ]
+    ProduceStream: _aio.StreamStreamMultiCallable[_producer_pb2.ProduceRequest, _producer_pb2.ProduceResponse]  # type: ignore[assignment]
     """Like Produce, but pipelined: each partition is written in request order, and responses arrive
     in request order. After the first failure, the broker responds to the requests that it has
     started, and ends the stream with the status of that failure. To continue without duplicates
     or reordering, send the requests that have not succeeded again, in order and with their
     idempotency keys, on a new stream.
     """
-
-    Transact: grpc.aio.StreamStreamMultiCallable[
-        naru.v1.producer_pb2.TransactRequest,
-        naru.v1.producer_pb2.TransactResponse,
-    ]
+    Transact: _aio.StreamStreamMultiCallable[_producer_pb2.TransactRequest, _producer_pb2.TransactResponse]  # type: ignore[assignment]
     """Runs transactions, one after another: atomic writes to any topics together with offset commits.
     Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
     was sent but not confirmed may have succeeded: start a new stream, then resume from the
     committed offsets.
     """
 
-class ProducerServiceServicer(metaclass=abc.ABCMeta):
+class ProducerServiceServicer(metaclass=_abc_1.ABCMeta):
     """Produces records. Any broker accepts records, forwards them to the partition leaders and retries
     across leader failover until the deadline. See naru.admin.v1.ClusterService for the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Produce(
         self,
-        request: naru.v1.producer_pb2.ProduceRequest,
+        request: _producer_pb2.ProduceRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.v1.producer_pb2.ProduceResponse, collections.abc.Awaitable[naru.v1.producer_pb2.ProduceResponse]]:
+    ) -> _typing.Union[_producer_pb2.ProduceResponse, _abc.Awaitable[_producer_pb2.ProduceResponse]]:
         """Writes records to a topic and returns once they are acknowledged. Writes are atomic per
         partition. If the call fails after it has written to some partitions, its status has a
         PartialWrite detail. The BadRequest detail of an INVALID_RECORD names up to five
         `records[INDEX]`.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ProduceStream(
         self,
-        request_iterator: _MaybeAsyncIterator[naru.v1.producer_pb2.ProduceRequest],
+        request_iterator: _MaybeAsyncIterator[_producer_pb2.ProduceRequest],
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.producer_pb2.ProduceResponse], collections.abc.AsyncIterator[naru.v1.producer_pb2.ProduceResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_producer_pb2.ProduceResponse], _abc.AsyncIterator[_producer_pb2.ProduceResponse]]:
         """Like Produce, but pipelined: each partition is written in request order, and responses arrive
         in request order. After the first failure, the broker responds to the requests that it has
         started, and ends the stream with the status of that failure. To continue without duplicates
@@ -120,16 +112,16 @@ class ProducerServiceServicer(metaclass=abc.ABCMeta):
         idempotency keys, on a new stream.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Transact(
         self,
-        request_iterator: _MaybeAsyncIterator[naru.v1.producer_pb2.TransactRequest],
+        request_iterator: _MaybeAsyncIterator[_producer_pb2.TransactRequest],
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.producer_pb2.TransactResponse], collections.abc.AsyncIterator[naru.v1.producer_pb2.TransactResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_producer_pb2.TransactResponse], _abc.AsyncIterator[_producer_pb2.TransactResponse]]:
         """Runs transactions, one after another: atomic writes to any topics together with offset commits.
         Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
         was sent but not confirmed may have succeeded: start a new stream, then resume from the
         committed offsets.
         """
 
-def add_ProducerServiceServicer_to_server(servicer: ProducerServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_ProducerServiceServicer_to_server(servicer: ProducerServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

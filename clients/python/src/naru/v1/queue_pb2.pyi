@@ -1,3 +1,5 @@
+import datetime
+
 from google.protobuf import duration_pb2 as _duration_pb2
 from naru.v1 import consumer_pb2 as _consumer_pb2
 from naru.v1 import record_pb2 as _record_pb2
@@ -5,7 +7,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -48,7 +51,7 @@ class ReceiveStart(_message.Message):
     member_id: str
     attempts: int
     resumed_record_ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, group: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., credit_records: _Optional[int] = ..., processing_timeout: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ..., member_id: _Optional[str] = ..., attempts: _Optional[int] = ..., resumed_record_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, group: _Optional[str] = ..., topics: _Optional[_Iterable[str]] = ..., credit_records: _Optional[int] = ..., processing_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., member_id: _Optional[str] = ..., attempts: _Optional[int] = ..., resumed_record_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Acknowledge(_message.Message):
     __slots__ = ("type", "delivery_ids", "error", "retry_at_ms", "credit_records")
@@ -132,7 +135,7 @@ class AcknowledgeFailure(_message.Message):
     reason: str
     message: str
     is_outcome_unknown: bool
-    def __init__(self, delivery_id: _Optional[int] = ..., reason: _Optional[str] = ..., message: _Optional[str] = ..., is_outcome_unknown: bool = ...) -> None: ...
+    def __init__(self, delivery_id: _Optional[int] = ..., reason: _Optional[str] = ..., message: _Optional[str] = ..., is_outcome_unknown: _Optional[bool] = ...) -> None: ...
 
 class Drained(_message.Message):
     __slots__ = ()

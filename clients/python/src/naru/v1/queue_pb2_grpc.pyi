@@ -3,30 +3,39 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.v1.queue_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.v1 import queue_pb2 as _queue_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class QueueServiceStub:
     """Processes topics as queues, through share groups (KIP-932). Any broker serves all partitions and
     handles leader failover. See naru.admin.v1.ClusterService for the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    Receive: grpc.StreamStreamMultiCallable[
-        naru.v1.queue_pb2.ReceiveRequest,
-        naru.v1.queue_pb2.ReceiveResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> QueueServiceAsyncStub: ...
+    Receive: _grpc.StreamStreamMultiCallable[_queue_pb2.ReceiveRequest, _queue_pb2.ReceiveResponse]
     """Receives records as a member of a share group, which may also contain Kafka clients. The broker
     renews the lock of each record until it is acknowledged. When the stream ends, the remaining
     records are released. That counts as a failed attempt, unless the client has drained and
@@ -34,15 +43,14 @@ class QueueServiceStub:
     `member_id`, the records instead stay locked for the member's next stream.
     """
 
-class QueueServiceAsyncStub:
+@_typing.type_check_only
+class QueueServiceAsyncStub(QueueServiceStub):
     """Processes topics as queues, through share groups (KIP-932). Any broker serves all partitions and
     handles leader failover. See naru.admin.v1.ClusterService for the error model.
     """
 
-    Receive: grpc.aio.StreamStreamMultiCallable[
-        naru.v1.queue_pb2.ReceiveRequest,
-        naru.v1.queue_pb2.ReceiveResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    Receive: _aio.StreamStreamMultiCallable[_queue_pb2.ReceiveRequest, _queue_pb2.ReceiveResponse]  # type: ignore[assignment]
     """Receives records as a member of a share group, which may also contain Kafka clients. The broker
     renews the lock of each record until it is acknowledged. When the stream ends, the remaining
     records are released. That counts as a failed attempt, unless the client has drained and
@@ -50,17 +58,17 @@ class QueueServiceAsyncStub:
     `member_id`, the records instead stay locked for the member's next stream.
     """
 
-class QueueServiceServicer(metaclass=abc.ABCMeta):
+class QueueServiceServicer(metaclass=_abc_1.ABCMeta):
     """Processes topics as queues, through share groups (KIP-932). Any broker serves all partitions and
     handles leader failover. See naru.admin.v1.ClusterService for the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def Receive(
         self,
-        request_iterator: _MaybeAsyncIterator[naru.v1.queue_pb2.ReceiveRequest],
+        request_iterator: _MaybeAsyncIterator[_queue_pb2.ReceiveRequest],
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.v1.queue_pb2.ReceiveResponse], collections.abc.AsyncIterator[naru.v1.queue_pb2.ReceiveResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_queue_pb2.ReceiveResponse], _abc.AsyncIterator[_queue_pb2.ReceiveResponse]]:
         """Receives records as a member of a share group, which may also contain Kafka clients. The broker
         renews the lock of each record until it is acknowledged. When the stream ends, the remaining
         records are released. That counts as a failed attempt, unless the client has drained and
@@ -68,4 +76,4 @@ class QueueServiceServicer(metaclass=abc.ABCMeta):
         `member_id`, the records instead stay locked for the member's next stream.
         """
 
-def add_QueueServiceServicer_to_server(servicer: QueueServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_QueueServiceServicer_to_server(servicer: QueueServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

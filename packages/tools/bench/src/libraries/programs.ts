@@ -14,7 +14,7 @@ export function buildProgram(language: Language, kafkaLibs = ''): [string, ...st
   switch (language) {
     case 'python': {
       const python = join(cache, 'python/bin/python')
-      const packages = ['confluent-kafka==2.16.2', join(root, 'clients/python')]
+      const packages = ['confluent-kafka==2.17.0', join(root, 'clients/python')]
       run('python3', ['-m', 'venv', join(cache, 'python')])
       run(python, ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...packages])
       return [python, join(sources, 'python.py')]

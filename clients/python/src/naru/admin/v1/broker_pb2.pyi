@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -23,7 +24,7 @@ class BrokerSummary(_message.Message):
     host_id: str
     shard_id: int
     demotions: _containers.RepeatedCompositeFieldContainer[Demotion]
-    def __init__(self, node_id: _Optional[int] = ..., rack: _Optional[str] = ..., is_fenced: bool = ..., leaders: _Optional[int] = ..., replicas: _Optional[int] = ..., host_id: _Optional[str] = ..., shard_id: _Optional[int] = ..., demotions: _Optional[_Iterable[_Union[Demotion, _Mapping]]] = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., rack: _Optional[str] = ..., is_fenced: _Optional[bool] = ..., leaders: _Optional[int] = ..., replicas: _Optional[int] = ..., host_id: _Optional[str] = ..., shard_id: _Optional[int] = ..., demotions: _Optional[_Iterable[_Union[Demotion, _Mapping]]] = ...) -> None: ...
 
 class Demotion(_message.Message):
     __slots__ = ("reason", "directory")
@@ -77,7 +78,7 @@ class CheckSafeToStopRequest(_message.Message):
     WHOLE_HOST_FIELD_NUMBER: _ClassVar[int]
     node_id: int
     whole_host: bool
-    def __init__(self, node_id: _Optional[int] = ..., whole_host: bool = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., whole_host: _Optional[bool] = ...) -> None: ...
 
 class CheckSafeToStopResponse(_message.Message):
     __slots__ = ("is_safe", "reasons")
@@ -85,7 +86,7 @@ class CheckSafeToStopResponse(_message.Message):
     REASONS_FIELD_NUMBER: _ClassVar[int]
     is_safe: bool
     reasons: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, is_safe: bool = ..., reasons: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, is_safe: _Optional[bool] = ..., reasons: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DemoteBrokerRequest(_message.Message):
     __slots__ = ("node_id",)
@@ -113,7 +114,7 @@ class UnregisterBrokerRequest(_message.Message):
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
     node_id: int
     validate_only: bool
-    def __init__(self, node_id: _Optional[int] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class UnregisterBrokerResponse(_message.Message):
     __slots__ = ()

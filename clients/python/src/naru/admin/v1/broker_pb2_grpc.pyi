@@ -3,160 +3,128 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.broker_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import broker_pb2 as _broker_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class BrokerServiceStub:
     """Inspects, demotes and decommissions brokers. See ClusterService for the error model."""
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    ListBrokers: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.ListBrokersRequest,
-        naru.admin.v1.broker_pb2.ListBrokersResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> BrokerServiceAsyncStub: ...
+    ListBrokers: _grpc.UnaryUnaryMultiCallable[_broker_pb2.ListBrokersRequest, _broker_pb2.ListBrokersResponse]
     """Lists the registered brokers."""
-
-    GetBroker: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.GetBrokerRequest,
-        naru.admin.v1.broker_pb2.GetBrokerResponse,
-    ]
+    GetBroker: _grpc.UnaryUnaryMultiCallable[_broker_pb2.GetBrokerRequest, _broker_pb2.GetBrokerResponse]
     """Describes a broker and its log directories."""
-
-    CheckSafeToStop: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.CheckSafeToStopRequest,
-        naru.admin.v1.broker_pb2.CheckSafeToStopResponse,
-    ]
+    CheckSafeToStop: _grpc.UnaryUnaryMultiCallable[_broker_pb2.CheckSafeToStopRequest, _broker_pb2.CheckSafeToStopResponse]
     """Checks whether all partitions would remain writable if a broker stopped."""
-
-    DemoteBroker: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.DemoteBrokerRequest,
-        naru.admin.v1.broker_pb2.DemoteBrokerResponse,
-    ]
+    DemoteBroker: _grpc.UnaryUnaryMultiCallable[_broker_pb2.DemoteBrokerRequest, _broker_pb2.DemoteBrokerResponse]
     """Moves a broker's leaderships to the other in-sync replicas, and keeps it out of the ISRs that
     can spare it, until ReinstateBroker. Idempotent.
     """
-
-    ReinstateBroker: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.ReinstateBrokerRequest,
-        naru.admin.v1.broker_pb2.ReinstateBrokerResponse,
-    ]
+    ReinstateBroker: _grpc.UnaryUnaryMultiCallable[_broker_pb2.ReinstateBrokerRequest, _broker_pb2.ReinstateBrokerResponse]
     """Ends the demotion by DemoteBroker, but no automatic one. Elects no leaders. Idempotent."""
-
-    UnregisterBroker: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.UnregisterBrokerRequest,
-        naru.admin.v1.broker_pb2.UnregisterBrokerResponse,
-    ]
+    UnregisterBroker: _grpc.UnaryUnaryMultiCallable[_broker_pb2.UnregisterBrokerRequest, _broker_pb2.UnregisterBrokerResponse]
     """Unregisters a decommissioned broker, which must be stopped first. Its replicas are considered
     lost and should be reassigned.
     """
 
-class BrokerServiceAsyncStub:
+@_typing.type_check_only
+class BrokerServiceAsyncStub(BrokerServiceStub):
     """Inspects, demotes and decommissions brokers. See ClusterService for the error model."""
 
-    ListBrokers: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.ListBrokersRequest,
-        naru.admin.v1.broker_pb2.ListBrokersResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    ListBrokers: _aio.UnaryUnaryMultiCallable[_broker_pb2.ListBrokersRequest, _broker_pb2.ListBrokersResponse]  # type: ignore[assignment]
     """Lists the registered brokers."""
-
-    GetBroker: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.GetBrokerRequest,
-        naru.admin.v1.broker_pb2.GetBrokerResponse,
-    ]
+    GetBroker: _aio.UnaryUnaryMultiCallable[_broker_pb2.GetBrokerRequest, _broker_pb2.GetBrokerResponse]  # type: ignore[assignment]
     """Describes a broker and its log directories."""
-
-    CheckSafeToStop: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.CheckSafeToStopRequest,
-        naru.admin.v1.broker_pb2.CheckSafeToStopResponse,
-    ]
+    CheckSafeToStop: _aio.UnaryUnaryMultiCallable[_broker_pb2.CheckSafeToStopRequest, _broker_pb2.CheckSafeToStopResponse]  # type: ignore[assignment]
     """Checks whether all partitions would remain writable if a broker stopped."""
-
-    DemoteBroker: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.DemoteBrokerRequest,
-        naru.admin.v1.broker_pb2.DemoteBrokerResponse,
-    ]
+    DemoteBroker: _aio.UnaryUnaryMultiCallable[_broker_pb2.DemoteBrokerRequest, _broker_pb2.DemoteBrokerResponse]  # type: ignore[assignment]
     """Moves a broker's leaderships to the other in-sync replicas, and keeps it out of the ISRs that
     can spare it, until ReinstateBroker. Idempotent.
     """
-
-    ReinstateBroker: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.ReinstateBrokerRequest,
-        naru.admin.v1.broker_pb2.ReinstateBrokerResponse,
-    ]
+    ReinstateBroker: _aio.UnaryUnaryMultiCallable[_broker_pb2.ReinstateBrokerRequest, _broker_pb2.ReinstateBrokerResponse]  # type: ignore[assignment]
     """Ends the demotion by DemoteBroker, but no automatic one. Elects no leaders. Idempotent."""
-
-    UnregisterBroker: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.broker_pb2.UnregisterBrokerRequest,
-        naru.admin.v1.broker_pb2.UnregisterBrokerResponse,
-    ]
+    UnregisterBroker: _aio.UnaryUnaryMultiCallable[_broker_pb2.UnregisterBrokerRequest, _broker_pb2.UnregisterBrokerResponse]  # type: ignore[assignment]
     """Unregisters a decommissioned broker, which must be stopped first. Its replicas are considered
     lost and should be reassigned.
     """
 
-class BrokerServiceServicer(metaclass=abc.ABCMeta):
+class BrokerServiceServicer(metaclass=_abc_1.ABCMeta):
     """Inspects, demotes and decommissions brokers. See ClusterService for the error model."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ListBrokers(
         self,
-        request: naru.admin.v1.broker_pb2.ListBrokersRequest,
+        request: _broker_pb2.ListBrokersRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.broker_pb2.ListBrokersResponse, collections.abc.Awaitable[naru.admin.v1.broker_pb2.ListBrokersResponse]]:
+    ) -> _typing.Union[_broker_pb2.ListBrokersResponse, _abc.Awaitable[_broker_pb2.ListBrokersResponse]]:
         """Lists the registered brokers."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetBroker(
         self,
-        request: naru.admin.v1.broker_pb2.GetBrokerRequest,
+        request: _broker_pb2.GetBrokerRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.broker_pb2.GetBrokerResponse, collections.abc.Awaitable[naru.admin.v1.broker_pb2.GetBrokerResponse]]:
+    ) -> _typing.Union[_broker_pb2.GetBrokerResponse, _abc.Awaitable[_broker_pb2.GetBrokerResponse]]:
         """Describes a broker and its log directories."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def CheckSafeToStop(
         self,
-        request: naru.admin.v1.broker_pb2.CheckSafeToStopRequest,
+        request: _broker_pb2.CheckSafeToStopRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.broker_pb2.CheckSafeToStopResponse, collections.abc.Awaitable[naru.admin.v1.broker_pb2.CheckSafeToStopResponse]]:
+    ) -> _typing.Union[_broker_pb2.CheckSafeToStopResponse, _abc.Awaitable[_broker_pb2.CheckSafeToStopResponse]]:
         """Checks whether all partitions would remain writable if a broker stopped."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def DemoteBroker(
         self,
-        request: naru.admin.v1.broker_pb2.DemoteBrokerRequest,
+        request: _broker_pb2.DemoteBrokerRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.broker_pb2.DemoteBrokerResponse, collections.abc.Awaitable[naru.admin.v1.broker_pb2.DemoteBrokerResponse]]:
+    ) -> _typing.Union[_broker_pb2.DemoteBrokerResponse, _abc.Awaitable[_broker_pb2.DemoteBrokerResponse]]:
         """Moves a broker's leaderships to the other in-sync replicas, and keeps it out of the ISRs that
         can spare it, until ReinstateBroker. Idempotent.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ReinstateBroker(
         self,
-        request: naru.admin.v1.broker_pb2.ReinstateBrokerRequest,
+        request: _broker_pb2.ReinstateBrokerRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.broker_pb2.ReinstateBrokerResponse, collections.abc.Awaitable[naru.admin.v1.broker_pb2.ReinstateBrokerResponse]]:
+    ) -> _typing.Union[_broker_pb2.ReinstateBrokerResponse, _abc.Awaitable[_broker_pb2.ReinstateBrokerResponse]]:
         """Ends the demotion by DemoteBroker, but no automatic one. Elects no leaders. Idempotent."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def UnregisterBroker(
         self,
-        request: naru.admin.v1.broker_pb2.UnregisterBrokerRequest,
+        request: _broker_pb2.UnregisterBrokerRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.broker_pb2.UnregisterBrokerResponse, collections.abc.Awaitable[naru.admin.v1.broker_pb2.UnregisterBrokerResponse]]:
+    ) -> _typing.Union[_broker_pb2.UnregisterBrokerResponse, _abc.Awaitable[_broker_pb2.UnregisterBrokerResponse]]:
         """Unregisters a decommissioned broker, which must be stopped first. Its replicas are considered
         lost and should be reassigned.
         """
 
-def add_BrokerServiceServicer_to_server(servicer: BrokerServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_BrokerServiceServicer_to_server(servicer: BrokerServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -1,3 +1,5 @@
+import datetime
+
 from google.protobuf import duration_pb2 as _duration_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from naru.admin.v1 import storage_pb2 as _storage_pb2
@@ -5,7 +7,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -77,7 +80,7 @@ class QuorumReplica(_message.Message):
     log_end_offset: int
     last_fetch_time: _timestamp_pb2.Timestamp
     last_caught_up_time: _timestamp_pb2.Timestamp
-    def __init__(self, node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., log_end_offset: _Optional[int] = ..., last_fetch_time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., last_caught_up_time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., directory_id: _Optional[str] = ..., log_end_offset: _Optional[int] = ..., last_fetch_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_caught_up_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class TransferQuorumLeaderRequest(_message.Message):
     __slots__ = ("node_id",)
@@ -121,7 +124,7 @@ class WatchEventsRequest(_message.Message):
     from_index: int
     max_age: _duration_pb2.Duration
     follow: bool
-    def __init__(self, from_index: _Optional[int] = ..., max_age: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ..., follow: bool = ...) -> None: ...
+    def __init__(self, from_index: _Optional[int] = ..., max_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., follow: _Optional[bool] = ...) -> None: ...
 
 class WatchEventsResponse(_message.Message):
     __slots__ = ("events", "next_index")
@@ -177,7 +180,7 @@ class ClusterEvent(_message.Message):
     quorum_leader_elected: QuorumLeaderElected
     broker_demoted: BrokerDemoted
     broker_reinstated: BrokerReinstated
-    def __init__(self, index: _Optional[int] = ..., time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[str] = ..., events_missing: _Optional[_Union[EventsMissing, _Mapping]] = ..., leader_elected: _Optional[_Union[LeaderElected, _Mapping]] = ..., isr_shrunk: _Optional[_Union[IsrShrunk, _Mapping]] = ..., isr_expanded: _Optional[_Union[IsrExpanded, _Mapping]] = ..., unclean_election: _Optional[_Union[UncleanElection, _Mapping]] = ..., reassignment_started: _Optional[_Union[ReassignmentStarted, _Mapping]] = ..., reassignment_ended: _Optional[_Union[ReassignmentEnded, _Mapping]] = ..., broker_registered: _Optional[_Union[BrokerRegistered, _Mapping]] = ..., broker_fenced: _Optional[_Union[BrokerFenced, _Mapping]] = ..., broker_unfenced: _Optional[_Union[BrokerUnfenced, _Mapping]] = ..., broker_shutting_down: _Optional[_Union[BrokerShuttingDown, _Mapping]] = ..., broker_unregistered: _Optional[_Union[BrokerUnregistered, _Mapping]] = ..., directories_failed: _Optional[_Union[DirectoriesFailed, _Mapping]] = ..., topic_created: _Optional[_Union[TopicCreated, _Mapping]] = ..., topic_deleted: _Optional[_Union[TopicDeleted, _Mapping]] = ..., feature_changed: _Optional[_Union[FeatureChanged, _Mapping]] = ..., quorum_leader_elected: _Optional[_Union[QuorumLeaderElected, _Mapping]] = ..., broker_demoted: _Optional[_Union[BrokerDemoted, _Mapping]] = ..., broker_reinstated: _Optional[_Union[BrokerReinstated, _Mapping]] = ...) -> None: ...
+    def __init__(self, index: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[str] = ..., events_missing: _Optional[_Union[EventsMissing, _Mapping]] = ..., leader_elected: _Optional[_Union[LeaderElected, _Mapping]] = ..., isr_shrunk: _Optional[_Union[IsrShrunk, _Mapping]] = ..., isr_expanded: _Optional[_Union[IsrExpanded, _Mapping]] = ..., unclean_election: _Optional[_Union[UncleanElection, _Mapping]] = ..., reassignment_started: _Optional[_Union[ReassignmentStarted, _Mapping]] = ..., reassignment_ended: _Optional[_Union[ReassignmentEnded, _Mapping]] = ..., broker_registered: _Optional[_Union[BrokerRegistered, _Mapping]] = ..., broker_fenced: _Optional[_Union[BrokerFenced, _Mapping]] = ..., broker_unfenced: _Optional[_Union[BrokerUnfenced, _Mapping]] = ..., broker_shutting_down: _Optional[_Union[BrokerShuttingDown, _Mapping]] = ..., broker_unregistered: _Optional[_Union[BrokerUnregistered, _Mapping]] = ..., directories_failed: _Optional[_Union[DirectoriesFailed, _Mapping]] = ..., topic_created: _Optional[_Union[TopicCreated, _Mapping]] = ..., topic_deleted: _Optional[_Union[TopicDeleted, _Mapping]] = ..., feature_changed: _Optional[_Union[FeatureChanged, _Mapping]] = ..., quorum_leader_elected: _Optional[_Union[QuorumLeaderElected, _Mapping]] = ..., broker_demoted: _Optional[_Union[BrokerDemoted, _Mapping]] = ..., broker_reinstated: _Optional[_Union[BrokerReinstated, _Mapping]] = ...) -> None: ...
 
 class EventPartition(_message.Message):
     __slots__ = ("topic", "topic_id", "partition")
@@ -255,7 +258,7 @@ class UncleanElection(_message.Message):
     leader_id: int
     is_manual: bool
     election_cause: str
-    def __init__(self, partition: _Optional[_Union[EventPartition, _Mapping]] = ..., leader_id: _Optional[int] = ..., is_manual: bool = ..., election_cause: _Optional[str] = ...) -> None: ...
+    def __init__(self, partition: _Optional[_Union[EventPartition, _Mapping]] = ..., leader_id: _Optional[int] = ..., is_manual: _Optional[bool] = ..., election_cause: _Optional[str] = ...) -> None: ...
 
 class ReassignmentStarted(_message.Message):
     __slots__ = ("partition", "replica_ids")
@@ -373,7 +376,7 @@ class RestoreClusterRequest(_message.Message):
     SOURCE_FIELD_NUMBER: _ClassVar[int]
     validate_only: bool
     source: RestoreSource
-    def __init__(self, validate_only: bool = ..., source: _Optional[_Union[RestoreSource, str]] = ...) -> None: ...
+    def __init__(self, validate_only: _Optional[bool] = ..., source: _Optional[_Union[RestoreSource, str]] = ...) -> None: ...
 
 class RestoreConflict(_message.Message):
     __slots__ = ("lost_by", "topic", "partition", "offsets", "description")
@@ -419,7 +422,7 @@ class RestoreReport(_message.Message):
     unenforced_acl_count: int
     conflicts: _containers.RepeatedCompositeFieldContainer[RestoreConflict]
     complete: bool
-    def __init__(self, previous_cluster_id: _Optional[str] = ..., metadata_time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., topics: _Optional[_Iterable[_Union[RestoredTopic, _Mapping]]] = ..., unknown_remote_log_ids: _Optional[_Iterable[str]] = ..., unknown_backup_ids: _Optional[_Iterable[str]] = ..., changed_topic_defaults: _Optional[_Iterable[_Union[ChangedTopicDefault, _Mapping]]] = ..., unenforced_acl_count: _Optional[int] = ..., conflicts: _Optional[_Iterable[_Union[RestoreConflict, _Mapping]]] = ..., complete: bool = ...) -> None: ...
+    def __init__(self, previous_cluster_id: _Optional[str] = ..., metadata_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., topics: _Optional[_Iterable[_Union[RestoredTopic, _Mapping]]] = ..., unknown_remote_log_ids: _Optional[_Iterable[str]] = ..., unknown_backup_ids: _Optional[_Iterable[str]] = ..., changed_topic_defaults: _Optional[_Iterable[_Union[ChangedTopicDefault, _Mapping]]] = ..., unenforced_acl_count: _Optional[int] = ..., conflicts: _Optional[_Iterable[_Union[RestoreConflict, _Mapping]]] = ..., complete: _Optional[bool] = ...) -> None: ...
 
 class ChangedTopicDefault(_message.Message):
     __slots__ = ("name", "previous_value", "value")
@@ -445,7 +448,7 @@ class RestoredTopic(_message.Message):
     previous_replication_factor: int
     partitions: _containers.RepeatedCompositeFieldContainer[RestoredPartition]
     copy_disabled: bool
-    def __init__(self, name: _Optional[str] = ..., source: _Optional[_Union[RecordSource, str]] = ..., replication_factor: _Optional[int] = ..., previous_replication_factor: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[RestoredPartition, _Mapping]]] = ..., copy_disabled: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., source: _Optional[_Union[RecordSource, str]] = ..., replication_factor: _Optional[int] = ..., previous_replication_factor: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[RestoredPartition, _Mapping]]] = ..., copy_disabled: _Optional[bool] = ...) -> None: ...
 
 class RestoredPartition(_message.Message):
     __slots__ = ("start_offset", "end_offset", "last_record_time", "expired_count", "missing", "unlisted_end_offset", "lost_end_offset", "damaged_ranges", "kept")
@@ -467,4 +470,4 @@ class RestoredPartition(_message.Message):
     lost_end_offset: int
     damaged_ranges: _containers.RepeatedCompositeFieldContainer[_storage_pb2.OffsetRange]
     kept: bool
-    def __init__(self, start_offset: _Optional[int] = ..., end_offset: _Optional[int] = ..., last_record_time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., expired_count: _Optional[int] = ..., missing: bool = ..., unlisted_end_offset: _Optional[int] = ..., lost_end_offset: _Optional[int] = ..., damaged_ranges: _Optional[_Iterable[_Union[_storage_pb2.OffsetRange, _Mapping]]] = ..., kept: bool = ...) -> None: ...
+    def __init__(self, start_offset: _Optional[int] = ..., end_offset: _Optional[int] = ..., last_record_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expired_count: _Optional[int] = ..., missing: _Optional[bool] = ..., unlisted_end_offset: _Optional[int] = ..., lost_end_offset: _Optional[int] = ..., damaged_ranges: _Optional[_Iterable[_Union[_storage_pb2.OffsetRange, _Mapping]]] = ..., kept: _Optional[bool] = ...) -> None: ...

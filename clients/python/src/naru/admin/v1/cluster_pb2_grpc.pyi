@@ -3,19 +3,28 @@
 isort:skip_file
 Cluster administration."""
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.cluster_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import cluster_pb2 as _cluster_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class ClusterServiceStub:
     """Cluster health, events and the metadata quorum. Any broker serves these calls.
@@ -25,50 +34,26 @@ class ClusterServiceStub:
     `naru-request-id` metadata. The default deadline is 30 seconds.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    GetHealth: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.GetHealthRequest,
-        naru.admin.v1.cluster_pb2.GetHealthResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> ClusterServiceAsyncStub: ...
+    GetHealth: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.GetHealthRequest, _cluster_pb2.GetHealthResponse]
     """Returns cluster health as seen by the responding broker, even without a quorum leader."""
-
-    GetQuorum: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.GetQuorumRequest,
-        naru.admin.v1.cluster_pb2.GetQuorumResponse,
-    ]
+    GetQuorum: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.GetQuorumRequest, _cluster_pb2.GetQuorumResponse]
     """Describes the metadata quorum as seen by its leader."""
-
-    TransferQuorumLeader: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.TransferQuorumLeaderRequest,
-        naru.admin.v1.cluster_pb2.TransferQuorumLeaderResponse,
-    ]
+    TransferQuorumLeader: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.TransferQuorumLeaderRequest, _cluster_pb2.TransferQuorumLeaderResponse]
     """Transfers quorum leadership to another voter."""
-
-    AddVoter: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.AddVoterRequest,
-        naru.admin.v1.cluster_pb2.AddVoterResponse,
-    ]
+    AddVoter: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.AddVoterRequest, _cluster_pb2.AddVoterResponse]
     """Promotes an observer to voter."""
-
-    RemoveVoter: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.RemoveVoterRequest,
-        naru.admin.v1.cluster_pb2.RemoveVoterResponse,
-    ]
+    RemoveVoter: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.RemoveVoterRequest, _cluster_pb2.RemoveVoterResponse]
     """Removes a voter from the quorum."""
-
-    RestoreCluster: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.RestoreClusterRequest,
-        naru.admin.v1.cluster_pb2.RestoreClusterResponse,
-    ]
+    RestoreCluster: _grpc.UnaryUnaryMultiCallable[_cluster_pb2.RestoreClusterRequest, _cluster_pb2.RestoreClusterResponse]
     """Takes the object store over, and fences its previous owner. An empty cluster is filled from it.
     A cluster that is behind its store needs a `source`. The restore continues after the call,
     which returns within seconds. Repeat it until it has a report.
     """
-
-    WatchEvents: grpc.UnaryStreamMultiCallable[
-        naru.admin.v1.cluster_pb2.WatchEventsRequest,
-        naru.admin.v1.cluster_pb2.WatchEventsResponse,
-    ]
+    WatchEvents: _grpc.UnaryStreamMultiCallable[_cluster_pb2.WatchEventsRequest, _cluster_pb2.WatchEventsResponse]
     """Streams cluster events in metadata log order. Voters retain events for about a week; other
     brokers fail with NOT_CONTROLLER and list the voters. A client that stops reading for 30
     seconds gets THROTTLING_QUOTA_EXCEEDED and can resume from the last `next_index` on any voter.
@@ -76,7 +61,8 @@ class ClusterServiceStub:
     This call has no default deadline.
     """
 
-class ClusterServiceAsyncStub:
+@_typing.type_check_only
+class ClusterServiceAsyncStub(ClusterServiceStub):
     """Cluster health, events and the metadata quorum. Any broker serves these calls.
 
     A failed call carries a google.rpc.Status in `grpc-status-details-bin`, with an ErrorInfo (domain
@@ -84,49 +70,23 @@ class ClusterServiceAsyncStub:
     `naru-request-id` metadata. The default deadline is 30 seconds.
     """
 
-    GetHealth: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.GetHealthRequest,
-        naru.admin.v1.cluster_pb2.GetHealthResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    GetHealth: _aio.UnaryUnaryMultiCallable[_cluster_pb2.GetHealthRequest, _cluster_pb2.GetHealthResponse]  # type: ignore[assignment]
     """Returns cluster health as seen by the responding broker, even without a quorum leader."""
-
-    GetQuorum: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.GetQuorumRequest,
-        naru.admin.v1.cluster_pb2.GetQuorumResponse,
-    ]
+    GetQuorum: _aio.UnaryUnaryMultiCallable[_cluster_pb2.GetQuorumRequest, _cluster_pb2.GetQuorumResponse]  # type: ignore[assignment]
     """Describes the metadata quorum as seen by its leader."""
-
-    TransferQuorumLeader: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.TransferQuorumLeaderRequest,
-        naru.admin.v1.cluster_pb2.TransferQuorumLeaderResponse,
-    ]
+    TransferQuorumLeader: _aio.UnaryUnaryMultiCallable[_cluster_pb2.TransferQuorumLeaderRequest, _cluster_pb2.TransferQuorumLeaderResponse]  # type: ignore[assignment]
     """Transfers quorum leadership to another voter."""
-
-    AddVoter: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.AddVoterRequest,
-        naru.admin.v1.cluster_pb2.AddVoterResponse,
-    ]
+    AddVoter: _aio.UnaryUnaryMultiCallable[_cluster_pb2.AddVoterRequest, _cluster_pb2.AddVoterResponse]  # type: ignore[assignment]
     """Promotes an observer to voter."""
-
-    RemoveVoter: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.RemoveVoterRequest,
-        naru.admin.v1.cluster_pb2.RemoveVoterResponse,
-    ]
+    RemoveVoter: _aio.UnaryUnaryMultiCallable[_cluster_pb2.RemoveVoterRequest, _cluster_pb2.RemoveVoterResponse]  # type: ignore[assignment]
     """Removes a voter from the quorum."""
-
-    RestoreCluster: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.cluster_pb2.RestoreClusterRequest,
-        naru.admin.v1.cluster_pb2.RestoreClusterResponse,
-    ]
+    RestoreCluster: _aio.UnaryUnaryMultiCallable[_cluster_pb2.RestoreClusterRequest, _cluster_pb2.RestoreClusterResponse]  # type: ignore[assignment]
     """Takes the object store over, and fences its previous owner. An empty cluster is filled from it.
     A cluster that is behind its store needs a `source`. The restore continues after the call,
     which returns within seconds. Repeat it until it has a report.
     """
-
-    WatchEvents: grpc.aio.UnaryStreamMultiCallable[
-        naru.admin.v1.cluster_pb2.WatchEventsRequest,
-        naru.admin.v1.cluster_pb2.WatchEventsResponse,
-    ]
+    WatchEvents: _aio.UnaryStreamMultiCallable[_cluster_pb2.WatchEventsRequest, _cluster_pb2.WatchEventsResponse]  # type: ignore[assignment]
     """Streams cluster events in metadata log order. Voters retain events for about a week; other
     brokers fail with NOT_CONTROLLER and list the voters. A client that stops reading for 30
     seconds gets THROTTLING_QUOTA_EXCEEDED and can resume from the last `next_index` on any voter.
@@ -134,7 +94,7 @@ class ClusterServiceAsyncStub:
     This call has no default deadline.
     """
 
-class ClusterServiceServicer(metaclass=abc.ABCMeta):
+class ClusterServiceServicer(metaclass=_abc_1.ABCMeta):
     """Cluster health, events and the metadata quorum. Any broker serves these calls.
 
     A failed call carries a google.rpc.Status in `grpc-status-details-bin`, with an ErrorInfo (domain
@@ -142,63 +102,63 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
     `naru-request-id` metadata. The default deadline is 30 seconds.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetHealth(
         self,
-        request: naru.admin.v1.cluster_pb2.GetHealthRequest,
+        request: _cluster_pb2.GetHealthRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.cluster_pb2.GetHealthResponse, collections.abc.Awaitable[naru.admin.v1.cluster_pb2.GetHealthResponse]]:
+    ) -> _typing.Union[_cluster_pb2.GetHealthResponse, _abc.Awaitable[_cluster_pb2.GetHealthResponse]]:
         """Returns cluster health as seen by the responding broker, even without a quorum leader."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetQuorum(
         self,
-        request: naru.admin.v1.cluster_pb2.GetQuorumRequest,
+        request: _cluster_pb2.GetQuorumRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.cluster_pb2.GetQuorumResponse, collections.abc.Awaitable[naru.admin.v1.cluster_pb2.GetQuorumResponse]]:
+    ) -> _typing.Union[_cluster_pb2.GetQuorumResponse, _abc.Awaitable[_cluster_pb2.GetQuorumResponse]]:
         """Describes the metadata quorum as seen by its leader."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def TransferQuorumLeader(
         self,
-        request: naru.admin.v1.cluster_pb2.TransferQuorumLeaderRequest,
+        request: _cluster_pb2.TransferQuorumLeaderRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.cluster_pb2.TransferQuorumLeaderResponse, collections.abc.Awaitable[naru.admin.v1.cluster_pb2.TransferQuorumLeaderResponse]]:
+    ) -> _typing.Union[_cluster_pb2.TransferQuorumLeaderResponse, _abc.Awaitable[_cluster_pb2.TransferQuorumLeaderResponse]]:
         """Transfers quorum leadership to another voter."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def AddVoter(
         self,
-        request: naru.admin.v1.cluster_pb2.AddVoterRequest,
+        request: _cluster_pb2.AddVoterRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.cluster_pb2.AddVoterResponse, collections.abc.Awaitable[naru.admin.v1.cluster_pb2.AddVoterResponse]]:
+    ) -> _typing.Union[_cluster_pb2.AddVoterResponse, _abc.Awaitable[_cluster_pb2.AddVoterResponse]]:
         """Promotes an observer to voter."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def RemoveVoter(
         self,
-        request: naru.admin.v1.cluster_pb2.RemoveVoterRequest,
+        request: _cluster_pb2.RemoveVoterRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.cluster_pb2.RemoveVoterResponse, collections.abc.Awaitable[naru.admin.v1.cluster_pb2.RemoveVoterResponse]]:
+    ) -> _typing.Union[_cluster_pb2.RemoveVoterResponse, _abc.Awaitable[_cluster_pb2.RemoveVoterResponse]]:
         """Removes a voter from the quorum."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def RestoreCluster(
         self,
-        request: naru.admin.v1.cluster_pb2.RestoreClusterRequest,
+        request: _cluster_pb2.RestoreClusterRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.cluster_pb2.RestoreClusterResponse, collections.abc.Awaitable[naru.admin.v1.cluster_pb2.RestoreClusterResponse]]:
+    ) -> _typing.Union[_cluster_pb2.RestoreClusterResponse, _abc.Awaitable[_cluster_pb2.RestoreClusterResponse]]:
         """Takes the object store over, and fences its previous owner. An empty cluster is filled from it.
         A cluster that is behind its store needs a `source`. The restore continues after the call,
         which returns within seconds. Repeat it until it has a report.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def WatchEvents(
         self,
-        request: naru.admin.v1.cluster_pb2.WatchEventsRequest,
+        request: _cluster_pb2.WatchEventsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.admin.v1.cluster_pb2.WatchEventsResponse], collections.abc.AsyncIterator[naru.admin.v1.cluster_pb2.WatchEventsResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_cluster_pb2.WatchEventsResponse], _abc.AsyncIterator[_cluster_pb2.WatchEventsResponse]]:
         """Streams cluster events in metadata log order. Voters retain events for about a week; other
         brokers fail with NOT_CONTROLLER and list the voters. A client that stops reading for 30
         seconds gets THROTTLING_QUOTA_EXCEEDED and can resume from the last `next_index` on any voter.
@@ -206,4 +166,4 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         This call has no default deadline.
         """
 
-def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -3,7 +3,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -59,7 +60,7 @@ class ConfigEntry(_message.Message):
     source: ConfigSource
     is_read_only: bool
     documentation: str
-    def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[_Union[ConfigSource, str]] = ..., is_read_only: bool = ..., documentation: _Optional[str] = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[_Union[ConfigSource, str]] = ..., is_read_only: _Optional[bool] = ..., documentation: _Optional[str] = ...) -> None: ...
 
 class UpdateConfigsRequest(_message.Message):
     __slots__ = ("scope", "name", "configs", "update_mask", "validate_only")
@@ -80,7 +81,7 @@ class UpdateConfigsRequest(_message.Message):
     configs: _containers.ScalarMap[str, str]
     update_mask: _field_mask_pb2.FieldMask
     validate_only: bool
-    def __init__(self, scope: _Optional[_Union[ConfigScope, str]] = ..., name: _Optional[str] = ..., configs: _Optional[_Mapping[str, str]] = ..., update_mask: _Optional[_Union[_field_mask_pb2.FieldMask, _Mapping]] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, scope: _Optional[_Union[ConfigScope, str]] = ..., name: _Optional[str] = ..., configs: _Optional[_Mapping[str, str]] = ..., update_mask: _Optional[_Union[_field_mask_pb2.FieldMask, _Mapping]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class UpdateConfigsResponse(_message.Message):
     __slots__ = ()

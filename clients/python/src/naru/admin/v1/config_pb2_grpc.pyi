@@ -3,68 +3,68 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.config_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import config_pb2 as _config_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class ConfigServiceStub:
     """Topic and broker configs, under their Kafka names. See ClusterService for the error model."""
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    DescribeConfigs: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.config_pb2.DescribeConfigsRequest,
-        naru.admin.v1.config_pb2.DescribeConfigsResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> ConfigServiceAsyncStub: ...
+    DescribeConfigs: _grpc.UnaryUnaryMultiCallable[_config_pb2.DescribeConfigsRequest, _config_pb2.DescribeConfigsResponse]
     """Returns the configs of a resource and the source of each value."""
-
-    UpdateConfigs: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.config_pb2.UpdateConfigsRequest,
-        naru.admin.v1.config_pb2.UpdateConfigsResponse,
-    ]
+    UpdateConfigs: _grpc.UnaryUnaryMultiCallable[_config_pb2.UpdateConfigsRequest, _config_pb2.UpdateConfigsResponse]
     """Alters dynamic configs."""
 
-class ConfigServiceAsyncStub:
+@_typing.type_check_only
+class ConfigServiceAsyncStub(ConfigServiceStub):
     """Topic and broker configs, under their Kafka names. See ClusterService for the error model."""
 
-    DescribeConfigs: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.config_pb2.DescribeConfigsRequest,
-        naru.admin.v1.config_pb2.DescribeConfigsResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    DescribeConfigs: _aio.UnaryUnaryMultiCallable[_config_pb2.DescribeConfigsRequest, _config_pb2.DescribeConfigsResponse]  # type: ignore[assignment]
     """Returns the configs of a resource and the source of each value."""
-
-    UpdateConfigs: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.config_pb2.UpdateConfigsRequest,
-        naru.admin.v1.config_pb2.UpdateConfigsResponse,
-    ]
+    UpdateConfigs: _aio.UnaryUnaryMultiCallable[_config_pb2.UpdateConfigsRequest, _config_pb2.UpdateConfigsResponse]  # type: ignore[assignment]
     """Alters dynamic configs."""
 
-class ConfigServiceServicer(metaclass=abc.ABCMeta):
+class ConfigServiceServicer(metaclass=_abc_1.ABCMeta):
     """Topic and broker configs, under their Kafka names. See ClusterService for the error model."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def DescribeConfigs(
         self,
-        request: naru.admin.v1.config_pb2.DescribeConfigsRequest,
+        request: _config_pb2.DescribeConfigsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.config_pb2.DescribeConfigsResponse, collections.abc.Awaitable[naru.admin.v1.config_pb2.DescribeConfigsResponse]]:
+    ) -> _typing.Union[_config_pb2.DescribeConfigsResponse, _abc.Awaitable[_config_pb2.DescribeConfigsResponse]]:
         """Returns the configs of a resource and the source of each value."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def UpdateConfigs(
         self,
-        request: naru.admin.v1.config_pb2.UpdateConfigsRequest,
+        request: _config_pb2.UpdateConfigsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.config_pb2.UpdateConfigsResponse, collections.abc.Awaitable[naru.admin.v1.config_pb2.UpdateConfigsResponse]]:
+    ) -> _typing.Union[_config_pb2.UpdateConfigsResponse, _abc.Awaitable[_config_pb2.UpdateConfigsResponse]]:
         """Alters dynamic configs."""
 
-def add_ConfigServiceServicer_to_server(servicer: ConfigServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_ConfigServiceServicer_to_server(servicer: ConfigServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -17,7 +18,7 @@ class Operation(_message.Message):
     replica_ids: _containers.RepeatedScalarFieldContainer[int]
     adding_ids: _containers.RepeatedScalarFieldContainer[int]
     removing_ids: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, name: _Optional[str] = ..., is_done: bool = ..., replica_ids: _Optional[_Iterable[int]] = ..., adding_ids: _Optional[_Iterable[int]] = ..., removing_ids: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., is_done: _Optional[bool] = ..., replica_ids: _Optional[_Iterable[int]] = ..., adding_ids: _Optional[_Iterable[int]] = ..., removing_ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ListOperationsRequest(_message.Message):
     __slots__ = ("page_size", "page_token")

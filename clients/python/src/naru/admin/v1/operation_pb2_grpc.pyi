@@ -3,120 +3,104 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.operation_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import operation_pb2 as _operation_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class OperationServiceStub:
     """Long-running operations, currently partition reassignments. Operations are cluster state, so any
     broker can report them. See ClusterService for the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    ListOperations: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.operation_pb2.ListOperationsRequest,
-        naru.admin.v1.operation_pb2.ListOperationsResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> OperationServiceAsyncStub: ...
+    ListOperations: _grpc.UnaryUnaryMultiCallable[_operation_pb2.ListOperationsRequest, _operation_pb2.ListOperationsResponse]
     """Lists the operations in progress."""
-
-    GetOperation: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.operation_pb2.GetOperationRequest,
-        naru.admin.v1.operation_pb2.GetOperationResponse,
-    ]
+    GetOperation: _grpc.UnaryUnaryMultiCallable[_operation_pb2.GetOperationRequest, _operation_pb2.GetOperationResponse]
     """Returns the state of an operation. A partition with no ongoing reassignment is reported as
     done.
     """
-
-    WatchOperation: grpc.UnaryStreamMultiCallable[
-        naru.admin.v1.operation_pb2.WatchOperationRequest,
-        naru.admin.v1.operation_pb2.WatchOperationResponse,
-    ]
+    WatchOperation: _grpc.UnaryStreamMultiCallable[_operation_pb2.WatchOperationRequest, _operation_pb2.WatchOperationResponse]
     """Streams the state of an operation on every change until it is done."""
-
-    CancelOperation: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.operation_pb2.CancelOperationRequest,
-        naru.admin.v1.operation_pb2.CancelOperationResponse,
-    ]
+    CancelOperation: _grpc.UnaryUnaryMultiCallable[_operation_pb2.CancelOperationRequest, _operation_pb2.CancelOperationResponse]
     """Cancels an operation, restoring the original replicas."""
 
-class OperationServiceAsyncStub:
+@_typing.type_check_only
+class OperationServiceAsyncStub(OperationServiceStub):
     """Long-running operations, currently partition reassignments. Operations are cluster state, so any
     broker can report them. See ClusterService for the error model.
     """
 
-    ListOperations: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.operation_pb2.ListOperationsRequest,
-        naru.admin.v1.operation_pb2.ListOperationsResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    ListOperations: _aio.UnaryUnaryMultiCallable[_operation_pb2.ListOperationsRequest, _operation_pb2.ListOperationsResponse]  # type: ignore[assignment]
     """Lists the operations in progress."""
-
-    GetOperation: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.operation_pb2.GetOperationRequest,
-        naru.admin.v1.operation_pb2.GetOperationResponse,
-    ]
+    GetOperation: _aio.UnaryUnaryMultiCallable[_operation_pb2.GetOperationRequest, _operation_pb2.GetOperationResponse]  # type: ignore[assignment]
     """Returns the state of an operation. A partition with no ongoing reassignment is reported as
     done.
     """
-
-    WatchOperation: grpc.aio.UnaryStreamMultiCallable[
-        naru.admin.v1.operation_pb2.WatchOperationRequest,
-        naru.admin.v1.operation_pb2.WatchOperationResponse,
-    ]
+    WatchOperation: _aio.UnaryStreamMultiCallable[_operation_pb2.WatchOperationRequest, _operation_pb2.WatchOperationResponse]  # type: ignore[assignment]
     """Streams the state of an operation on every change until it is done."""
-
-    CancelOperation: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.operation_pb2.CancelOperationRequest,
-        naru.admin.v1.operation_pb2.CancelOperationResponse,
-    ]
+    CancelOperation: _aio.UnaryUnaryMultiCallable[_operation_pb2.CancelOperationRequest, _operation_pb2.CancelOperationResponse]  # type: ignore[assignment]
     """Cancels an operation, restoring the original replicas."""
 
-class OperationServiceServicer(metaclass=abc.ABCMeta):
+class OperationServiceServicer(metaclass=_abc_1.ABCMeta):
     """Long-running operations, currently partition reassignments. Operations are cluster state, so any
     broker can report them. See ClusterService for the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ListOperations(
         self,
-        request: naru.admin.v1.operation_pb2.ListOperationsRequest,
+        request: _operation_pb2.ListOperationsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.operation_pb2.ListOperationsResponse, collections.abc.Awaitable[naru.admin.v1.operation_pb2.ListOperationsResponse]]:
+    ) -> _typing.Union[_operation_pb2.ListOperationsResponse, _abc.Awaitable[_operation_pb2.ListOperationsResponse]]:
         """Lists the operations in progress."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetOperation(
         self,
-        request: naru.admin.v1.operation_pb2.GetOperationRequest,
+        request: _operation_pb2.GetOperationRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.operation_pb2.GetOperationResponse, collections.abc.Awaitable[naru.admin.v1.operation_pb2.GetOperationResponse]]:
+    ) -> _typing.Union[_operation_pb2.GetOperationResponse, _abc.Awaitable[_operation_pb2.GetOperationResponse]]:
         """Returns the state of an operation. A partition with no ongoing reassignment is reported as
         done.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def WatchOperation(
         self,
-        request: naru.admin.v1.operation_pb2.WatchOperationRequest,
+        request: _operation_pb2.WatchOperationRequest,
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.admin.v1.operation_pb2.WatchOperationResponse], collections.abc.AsyncIterator[naru.admin.v1.operation_pb2.WatchOperationResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_operation_pb2.WatchOperationResponse], _abc.AsyncIterator[_operation_pb2.WatchOperationResponse]]:
         """Streams the state of an operation on every change until it is done."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def CancelOperation(
         self,
-        request: naru.admin.v1.operation_pb2.CancelOperationRequest,
+        request: _operation_pb2.CancelOperationRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.operation_pb2.CancelOperationResponse, collections.abc.Awaitable[naru.admin.v1.operation_pb2.CancelOperationResponse]]:
+    ) -> _typing.Union[_operation_pb2.CancelOperationResponse, _abc.Awaitable[_operation_pb2.CancelOperationResponse]]:
         """Cancels an operation, restoring the original replicas."""
 
-def add_OperationServiceServicer_to_server(servicer: OperationServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_OperationServiceServicer_to_server(servicer: OperationServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

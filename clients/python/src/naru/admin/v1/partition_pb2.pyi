@@ -1,10 +1,13 @@
+import datetime
+
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from naru.admin.v1 import operation_pb2 as _operation_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -78,7 +81,7 @@ class ReplicaExplanation(_message.Message):
     is_adding: bool
     is_removing: bool
     reason: str
-    def __init__(self, node_id: _Optional[int] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., is_available: bool = ..., is_adding: bool = ..., is_removing: bool = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., is_available: _Optional[bool] = ..., is_adding: _Optional[bool] = ..., is_removing: _Optional[bool] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class LeaderElection(_message.Message):
     __slots__ = ("leader_id", "previous_leader_id", "leader_epoch", "time", "cause", "is_unclean")
@@ -94,7 +97,7 @@ class LeaderElection(_message.Message):
     time: _timestamp_pb2.Timestamp
     cause: str
     is_unclean: bool
-    def __init__(self, leader_id: _Optional[int] = ..., previous_leader_id: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[str] = ..., is_unclean: bool = ...) -> None: ...
+    def __init__(self, leader_id: _Optional[int] = ..., previous_leader_id: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[str] = ..., is_unclean: _Optional[bool] = ...) -> None: ...
 
 class IsrChange(_message.Message):
     __slots__ = ("left_ids", "joined_ids", "time", "cause")
@@ -106,7 +109,7 @@ class IsrChange(_message.Message):
     joined_ids: _containers.RepeatedScalarFieldContainer[int]
     time: _timestamp_pb2.Timestamp
     cause: str
-    def __init__(self, left_ids: _Optional[_Iterable[int]] = ..., joined_ids: _Optional[_Iterable[int]] = ..., time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[str] = ...) -> None: ...
+    def __init__(self, left_ids: _Optional[_Iterable[int]] = ..., joined_ids: _Optional[_Iterable[int]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cause: _Optional[str] = ...) -> None: ...
 
 class GetProgressRequest(_message.Message):
     __slots__ = ()
@@ -152,7 +155,7 @@ class ElectLeadersRequest(_message.Message):
     topic: str
     partitions: _containers.RepeatedScalarFieldContainer[int]
     validate_only: bool
-    def __init__(self, kind: _Optional[_Union[ElectionType, str]] = ..., topic: _Optional[str] = ..., partitions: _Optional[_Iterable[int]] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[ElectionType, str]] = ..., topic: _Optional[str] = ..., partitions: _Optional[_Iterable[int]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class ElectLeadersResponse(_message.Message):
     __slots__ = ("outcomes",)
@@ -182,7 +185,7 @@ class MovePartitionRequest(_message.Message):
     partition: int
     replica_ids: _containers.RepeatedScalarFieldContainer[int]
     validate_only: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., replica_ids: _Optional[_Iterable[int]] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., replica_ids: _Optional[_Iterable[int]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class MovePartitionResponse(_message.Message):
     __slots__ = ("operation",)

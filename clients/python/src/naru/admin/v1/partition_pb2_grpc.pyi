@@ -3,120 +3,104 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.partition_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import partition_pb2 as _partition_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class PartitionServiceStub:
     """Partition state, leader elections and reassignments. Any broker serves reads from its metadata
     cache. See ClusterService for the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    ExplainPartition: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.ExplainPartitionRequest,
-        naru.admin.v1.partition_pb2.ExplainPartitionResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> PartitionServiceAsyncStub: ...
+    ExplainPartition: _grpc.UnaryUnaryMultiCallable[_partition_pb2.ExplainPartitionRequest, _partition_pb2.ExplainPartitionResponse]
     """Explains the current leader and ISR of a partition."""
-
-    GetProgress: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.GetProgressRequest,
-        naru.admin.v1.partition_pb2.GetProgressResponse,
-    ]
+    GetProgress: _grpc.UnaryUnaryMultiCallable[_partition_pb2.GetProgressRequest, _partition_pb2.GetProgressResponse]
     """Returns the replication progress of the partitions that the responding broker leads."""
-
-    ElectLeaders: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.ElectLeadersRequest,
-        naru.admin.v1.partition_pb2.ElectLeadersResponse,
-    ]
+    ElectLeaders: _grpc.UnaryUnaryMultiCallable[_partition_pb2.ElectLeadersRequest, _partition_pb2.ElectLeadersResponse]
     """Triggers preferred or unclean leader elections."""
-
-    MovePartition: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.MovePartitionRequest,
-        naru.admin.v1.partition_pb2.MovePartitionResponse,
-    ]
+    MovePartition: _grpc.UnaryUnaryMultiCallable[_partition_pb2.MovePartitionRequest, _partition_pb2.MovePartitionResponse]
     """Starts a reassignment, during which the partition stays available. Track it with
     OperationService.
     """
 
-class PartitionServiceAsyncStub:
+@_typing.type_check_only
+class PartitionServiceAsyncStub(PartitionServiceStub):
     """Partition state, leader elections and reassignments. Any broker serves reads from its metadata
     cache. See ClusterService for the error model.
     """
 
-    ExplainPartition: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.ExplainPartitionRequest,
-        naru.admin.v1.partition_pb2.ExplainPartitionResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    ExplainPartition: _aio.UnaryUnaryMultiCallable[_partition_pb2.ExplainPartitionRequest, _partition_pb2.ExplainPartitionResponse]  # type: ignore[assignment]
     """Explains the current leader and ISR of a partition."""
-
-    GetProgress: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.GetProgressRequest,
-        naru.admin.v1.partition_pb2.GetProgressResponse,
-    ]
+    GetProgress: _aio.UnaryUnaryMultiCallable[_partition_pb2.GetProgressRequest, _partition_pb2.GetProgressResponse]  # type: ignore[assignment]
     """Returns the replication progress of the partitions that the responding broker leads."""
-
-    ElectLeaders: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.ElectLeadersRequest,
-        naru.admin.v1.partition_pb2.ElectLeadersResponse,
-    ]
+    ElectLeaders: _aio.UnaryUnaryMultiCallable[_partition_pb2.ElectLeadersRequest, _partition_pb2.ElectLeadersResponse]  # type: ignore[assignment]
     """Triggers preferred or unclean leader elections."""
-
-    MovePartition: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.partition_pb2.MovePartitionRequest,
-        naru.admin.v1.partition_pb2.MovePartitionResponse,
-    ]
+    MovePartition: _aio.UnaryUnaryMultiCallable[_partition_pb2.MovePartitionRequest, _partition_pb2.MovePartitionResponse]  # type: ignore[assignment]
     """Starts a reassignment, during which the partition stays available. Track it with
     OperationService.
     """
 
-class PartitionServiceServicer(metaclass=abc.ABCMeta):
+class PartitionServiceServicer(metaclass=_abc_1.ABCMeta):
     """Partition state, leader elections and reassignments. Any broker serves reads from its metadata
     cache. See ClusterService for the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ExplainPartition(
         self,
-        request: naru.admin.v1.partition_pb2.ExplainPartitionRequest,
+        request: _partition_pb2.ExplainPartitionRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.partition_pb2.ExplainPartitionResponse, collections.abc.Awaitable[naru.admin.v1.partition_pb2.ExplainPartitionResponse]]:
+    ) -> _typing.Union[_partition_pb2.ExplainPartitionResponse, _abc.Awaitable[_partition_pb2.ExplainPartitionResponse]]:
         """Explains the current leader and ISR of a partition."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetProgress(
         self,
-        request: naru.admin.v1.partition_pb2.GetProgressRequest,
+        request: _partition_pb2.GetProgressRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.partition_pb2.GetProgressResponse, collections.abc.Awaitable[naru.admin.v1.partition_pb2.GetProgressResponse]]:
+    ) -> _typing.Union[_partition_pb2.GetProgressResponse, _abc.Awaitable[_partition_pb2.GetProgressResponse]]:
         """Returns the replication progress of the partitions that the responding broker leads."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ElectLeaders(
         self,
-        request: naru.admin.v1.partition_pb2.ElectLeadersRequest,
+        request: _partition_pb2.ElectLeadersRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.partition_pb2.ElectLeadersResponse, collections.abc.Awaitable[naru.admin.v1.partition_pb2.ElectLeadersResponse]]:
+    ) -> _typing.Union[_partition_pb2.ElectLeadersResponse, _abc.Awaitable[_partition_pb2.ElectLeadersResponse]]:
         """Triggers preferred or unclean leader elections."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def MovePartition(
         self,
-        request: naru.admin.v1.partition_pb2.MovePartitionRequest,
+        request: _partition_pb2.MovePartitionRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.partition_pb2.MovePartitionResponse, collections.abc.Awaitable[naru.admin.v1.partition_pb2.MovePartitionResponse]]:
+    ) -> _typing.Union[_partition_pb2.MovePartitionResponse, _abc.Awaitable[_partition_pb2.MovePartitionResponse]]:
         """Starts a reassignment, during which the partition stays available. Track it with
         OperationService.
         """
 
-def add_PartitionServiceServicer_to_server(servicer: PartitionServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_PartitionServiceServicer_to_server(servicer: PartitionServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -77,7 +78,7 @@ class VerifyStorageRequest(_message.Message):
     DEEP_FIELD_NUMBER: _ClassVar[int]
     topic: str
     deep: bool
-    def __init__(self, topic: _Optional[str] = ..., deep: bool = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., deep: _Optional[bool] = ...) -> None: ...
 
 class VerifyStorageResponse(_message.Message):
     __slots__ = ("topic", "partition", "segments", "size_bytes", "missing", "corrupt", "unreferenced", "findings")
@@ -119,7 +120,7 @@ class RepairStorageRequest(_message.Message):
     partition: int
     skip: _containers.RepeatedCompositeFieldContainer[OffsetRange]
     validate_only: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., skip: _Optional[_Iterable[_Union[OffsetRange, _Mapping]]] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., skip: _Optional[_Iterable[_Union[OffsetRange, _Mapping]]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class RepairStorageResponse(_message.Message):
     __slots__ = ("object_count", "reuploaded", "skipped")
@@ -137,7 +138,7 @@ class ReplaceStoreRequest(_message.Message):
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
     url: str
     validate_only: bool
-    def __init__(self, url: _Optional[str] = ..., validate_only: bool = ...) -> None: ...
+    def __init__(self, url: _Optional[str] = ..., validate_only: _Optional[bool] = ...) -> None: ...
 
 class ReplaceStoreResponse(_message.Message):
     __slots__ = ()
@@ -171,7 +172,7 @@ class DeletedTopic(_message.Message):
     deleted_at_ms: int
     expires_at_ms: int
     restoring: bool
-    def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[str] = ..., partitions: _Optional[int] = ..., deleted_at_ms: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., restoring: bool = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., topic_id: _Optional[str] = ..., partitions: _Optional[int] = ..., deleted_at_ms: _Optional[int] = ..., expires_at_ms: _Optional[int] = ..., restoring: _Optional[bool] = ...) -> None: ...
 
 class EraseDeletedTopicRequest(_message.Message):
     __slots__ = ("topic", "topic_id")

@@ -3,187 +3,155 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.storage_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import storage_pb2 as _storage_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class StorageServiceStub:
     """The state of tiered storage. Any broker responds for the whole cluster. See ClusterService for
     the error model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    GetStorageStatus: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.GetStorageStatusRequest,
-        naru.admin.v1.storage_pb2.GetStorageStatusResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> StorageServiceAsyncStub: ...
+    GetStorageStatus: _grpc.UnaryUnaryMultiCallable[_storage_pb2.GetStorageStatusRequest, _storage_pb2.GetStorageStatusResponse]
     """Returns the state of each tiered partition, as its leader reports it."""
-
-    VerifyStorage: grpc.UnaryStreamMultiCallable[
-        naru.admin.v1.storage_pb2.VerifyStorageRequest,
-        naru.admin.v1.storage_pb2.VerifyStorageResponse,
-    ]
+    VerifyStorage: _grpc.UnaryStreamMultiCallable[_storage_pb2.VerifyStorageRequest, _storage_pb2.VerifyStorageResponse]
     """Checks the objects in the store against the manifests, and fails if the store does. Reports
     lost objects to the leaders, which record them in the manifest, or rewrite the backup. Sends a
     message for each tiered or backed-up partition, and one for the metadata if no topic is given.
     """
-
-    RepairStorage: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.RepairStorageRequest,
-        naru.admin.v1.storage_pb2.RepairStorageResponse,
-    ]
+    RepairStorage: _grpc.UnaryUnaryMultiCallable[_storage_pb2.RepairStorageRequest, _storage_pb2.RepairStorageResponse]
     """Gives up the damaged offsets of a partition that no replica has. If there are none, replaces
     the missing and corrupt objects of a tiered partition: intact records are kept, and those that
     the leader still has are uploaded again. Consumers skip the other offsets. Fails if nothing is
     lost, or if an unavailable replica may have the records.
     """
-
-    ReplaceStore: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.ReplaceStoreRequest,
-        naru.admin.v1.storage_pb2.ReplaceStoreResponse,
-    ]
+    ReplaceStore: _grpc.UnaryUnaryMultiCallable[_storage_pb2.ReplaceStoreRequest, _storage_pb2.ReplaceStoreResponse]
     """Gives up the cluster's store for the empty one that this broker is configured with. Fails while
     a topic is tiered.
     """
-
-    ListDeletedTopics: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.ListDeletedTopicsRequest,
-        naru.admin.v1.storage_pb2.ListDeletedTopicsResponse,
-    ]
+    ListDeletedTopics: _grpc.UnaryUnaryMultiCallable[_storage_pb2.ListDeletedTopicsRequest, _storage_pb2.ListDeletedTopicsResponse]
     """Returns the deleted tiered topics whose objects the store retains for `naru topic restore`."""
-
-    EraseDeletedTopic: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.EraseDeletedTopicRequest,
-        naru.admin.v1.storage_pb2.EraseDeletedTopicResponse,
-    ]
+    EraseDeletedTopic: _grpc.UnaryUnaryMultiCallable[_storage_pb2.EraseDeletedTopicRequest, _storage_pb2.EraseDeletedTopicResponse]
     """Gives up a deleted topic before it expires. Its objects are removed in the background. Fails if
     the topic is not retained, or is being restored.
     """
 
-class StorageServiceAsyncStub:
+@_typing.type_check_only
+class StorageServiceAsyncStub(StorageServiceStub):
     """The state of tiered storage. Any broker responds for the whole cluster. See ClusterService for
     the error model.
     """
 
-    GetStorageStatus: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.GetStorageStatusRequest,
-        naru.admin.v1.storage_pb2.GetStorageStatusResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    GetStorageStatus: _aio.UnaryUnaryMultiCallable[_storage_pb2.GetStorageStatusRequest, _storage_pb2.GetStorageStatusResponse]  # type: ignore[assignment]
     """Returns the state of each tiered partition, as its leader reports it."""
-
-    VerifyStorage: grpc.aio.UnaryStreamMultiCallable[
-        naru.admin.v1.storage_pb2.VerifyStorageRequest,
-        naru.admin.v1.storage_pb2.VerifyStorageResponse,
-    ]
+    VerifyStorage: _aio.UnaryStreamMultiCallable[_storage_pb2.VerifyStorageRequest, _storage_pb2.VerifyStorageResponse]  # type: ignore[assignment]
     """Checks the objects in the store against the manifests, and fails if the store does. Reports
     lost objects to the leaders, which record them in the manifest, or rewrite the backup. Sends a
     message for each tiered or backed-up partition, and one for the metadata if no topic is given.
     """
-
-    RepairStorage: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.RepairStorageRequest,
-        naru.admin.v1.storage_pb2.RepairStorageResponse,
-    ]
+    RepairStorage: _aio.UnaryUnaryMultiCallable[_storage_pb2.RepairStorageRequest, _storage_pb2.RepairStorageResponse]  # type: ignore[assignment]
     """Gives up the damaged offsets of a partition that no replica has. If there are none, replaces
     the missing and corrupt objects of a tiered partition: intact records are kept, and those that
     the leader still has are uploaded again. Consumers skip the other offsets. Fails if nothing is
     lost, or if an unavailable replica may have the records.
     """
-
-    ReplaceStore: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.ReplaceStoreRequest,
-        naru.admin.v1.storage_pb2.ReplaceStoreResponse,
-    ]
+    ReplaceStore: _aio.UnaryUnaryMultiCallable[_storage_pb2.ReplaceStoreRequest, _storage_pb2.ReplaceStoreResponse]  # type: ignore[assignment]
     """Gives up the cluster's store for the empty one that this broker is configured with. Fails while
     a topic is tiered.
     """
-
-    ListDeletedTopics: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.ListDeletedTopicsRequest,
-        naru.admin.v1.storage_pb2.ListDeletedTopicsResponse,
-    ]
+    ListDeletedTopics: _aio.UnaryUnaryMultiCallable[_storage_pb2.ListDeletedTopicsRequest, _storage_pb2.ListDeletedTopicsResponse]  # type: ignore[assignment]
     """Returns the deleted tiered topics whose objects the store retains for `naru topic restore`."""
-
-    EraseDeletedTopic: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.storage_pb2.EraseDeletedTopicRequest,
-        naru.admin.v1.storage_pb2.EraseDeletedTopicResponse,
-    ]
+    EraseDeletedTopic: _aio.UnaryUnaryMultiCallable[_storage_pb2.EraseDeletedTopicRequest, _storage_pb2.EraseDeletedTopicResponse]  # type: ignore[assignment]
     """Gives up a deleted topic before it expires. Its objects are removed in the background. Fails if
     the topic is not retained, or is being restored.
     """
 
-class StorageServiceServicer(metaclass=abc.ABCMeta):
+class StorageServiceServicer(metaclass=_abc_1.ABCMeta):
     """The state of tiered storage. Any broker responds for the whole cluster. See ClusterService for
     the error model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def GetStorageStatus(
         self,
-        request: naru.admin.v1.storage_pb2.GetStorageStatusRequest,
+        request: _storage_pb2.GetStorageStatusRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.storage_pb2.GetStorageStatusResponse, collections.abc.Awaitable[naru.admin.v1.storage_pb2.GetStorageStatusResponse]]:
+    ) -> _typing.Union[_storage_pb2.GetStorageStatusResponse, _abc.Awaitable[_storage_pb2.GetStorageStatusResponse]]:
         """Returns the state of each tiered partition, as its leader reports it."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def VerifyStorage(
         self,
-        request: naru.admin.v1.storage_pb2.VerifyStorageRequest,
+        request: _storage_pb2.VerifyStorageRequest,
         context: _ServicerContext,
-    ) -> typing.Union[collections.abc.Iterator[naru.admin.v1.storage_pb2.VerifyStorageResponse], collections.abc.AsyncIterator[naru.admin.v1.storage_pb2.VerifyStorageResponse]]:
+    ) -> _typing.Union[_abc.Iterator[_storage_pb2.VerifyStorageResponse], _abc.AsyncIterator[_storage_pb2.VerifyStorageResponse]]:
         """Checks the objects in the store against the manifests, and fails if the store does. Reports
         lost objects to the leaders, which record them in the manifest, or rewrite the backup. Sends a
         message for each tiered or backed-up partition, and one for the metadata if no topic is given.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def RepairStorage(
         self,
-        request: naru.admin.v1.storage_pb2.RepairStorageRequest,
+        request: _storage_pb2.RepairStorageRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.storage_pb2.RepairStorageResponse, collections.abc.Awaitable[naru.admin.v1.storage_pb2.RepairStorageResponse]]:
+    ) -> _typing.Union[_storage_pb2.RepairStorageResponse, _abc.Awaitable[_storage_pb2.RepairStorageResponse]]:
         """Gives up the damaged offsets of a partition that no replica has. If there are none, replaces
         the missing and corrupt objects of a tiered partition: intact records are kept, and those that
         the leader still has are uploaded again. Consumers skip the other offsets. Fails if nothing is
         lost, or if an unavailable replica may have the records.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ReplaceStore(
         self,
-        request: naru.admin.v1.storage_pb2.ReplaceStoreRequest,
+        request: _storage_pb2.ReplaceStoreRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.storage_pb2.ReplaceStoreResponse, collections.abc.Awaitable[naru.admin.v1.storage_pb2.ReplaceStoreResponse]]:
+    ) -> _typing.Union[_storage_pb2.ReplaceStoreResponse, _abc.Awaitable[_storage_pb2.ReplaceStoreResponse]]:
         """Gives up the cluster's store for the empty one that this broker is configured with. Fails while
         a topic is tiered.
         """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def ListDeletedTopics(
         self,
-        request: naru.admin.v1.storage_pb2.ListDeletedTopicsRequest,
+        request: _storage_pb2.ListDeletedTopicsRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.storage_pb2.ListDeletedTopicsResponse, collections.abc.Awaitable[naru.admin.v1.storage_pb2.ListDeletedTopicsResponse]]:
+    ) -> _typing.Union[_storage_pb2.ListDeletedTopicsResponse, _abc.Awaitable[_storage_pb2.ListDeletedTopicsResponse]]:
         """Returns the deleted tiered topics whose objects the store retains for `naru topic restore`."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def EraseDeletedTopic(
         self,
-        request: naru.admin.v1.storage_pb2.EraseDeletedTopicRequest,
+        request: _storage_pb2.EraseDeletedTopicRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.storage_pb2.EraseDeletedTopicResponse, collections.abc.Awaitable[naru.admin.v1.storage_pb2.EraseDeletedTopicResponse]]:
+    ) -> _typing.Union[_storage_pb2.EraseDeletedTopicResponse, _abc.Awaitable[_storage_pb2.EraseDeletedTopicResponse]]:
         """Gives up a deleted topic before it expires. Its objects are removed in the background. Fails if
         the topic is not retained, or is being restored.
         """
 
-def add_StorageServiceServicer_to_server(servicer: StorageServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_StorageServiceServicer_to_server(servicer: StorageServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -3,114 +3,98 @@
 isort:skip_file
 """
 
-import abc
-import collections.abc
-import grpc
-import grpc.aio
-import naru.admin.v1.topic_pb2
-import typing
+from collections import abc as _abc
+from grpc import aio as _aio
+from naru.admin.v1 import topic_pb2 as _topic_pb2
+import abc as _abc_1
+import grpc as _grpc
+import sys
+import typing as _typing
 
-_T = typing.TypeVar("_T")
+if sys.version_info >= (3, 11):
+    from typing import Self as _Self
+else:
+    from typing_extensions import Self as _Self
 
-class _MaybeAsyncIterator(collections.abc.AsyncIterator[_T], collections.abc.Iterator[_T], metaclass=abc.ABCMeta): ...
+_T = _typing.TypeVar("_T")
 
-class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type: ignore[misc, type-arg]
+class _MaybeAsyncIterator(_abc.AsyncIterator[_T], _abc.Iterator[_T], metaclass=_abc_1.ABCMeta): ...
+
+class _ServicerContext(_grpc.ServicerContext, _aio.ServicerContext):  # type: ignore[misc, type-arg]
     ...
+
+GRPC_GENERATED_VERSION: str
+GRPC_VERSION: str
 
 class TopicServiceStub:
     """Topic administration. Calls return once the change is applied. See ClusterService for the error
     model.
     """
 
-    def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
-    CreateTopic: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.CreateTopicRequest,
-        naru.admin.v1.topic_pb2.CreateTopicResponse,
-    ]
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> TopicServiceAsyncStub: ...
+    CreateTopic: _grpc.UnaryUnaryMultiCallable[_topic_pb2.CreateTopicRequest, _topic_pb2.CreateTopicResponse]
     """Creates a topic."""
-
-    UpdateTopic: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.UpdateTopicRequest,
-        naru.admin.v1.topic_pb2.UpdateTopicResponse,
-    ]
+    UpdateTopic: _grpc.UnaryUnaryMultiCallable[_topic_pb2.UpdateTopicRequest, _topic_pb2.UpdateTopicResponse]
     """Alters topic configs or increases the partition count."""
-
-    DeleteTopic: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.DeleteTopicRequest,
-        naru.admin.v1.topic_pb2.DeleteTopicResponse,
-    ]
+    DeleteTopic: _grpc.UnaryUnaryMultiCallable[_topic_pb2.DeleteTopicRequest, _topic_pb2.DeleteTopicResponse]
     """Deletes a topic with all its records."""
-
-    TrimTopic: grpc.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.TrimTopicRequest,
-        naru.admin.v1.topic_pb2.TrimTopicResponse,
-    ]
+    TrimTopic: _grpc.UnaryUnaryMultiCallable[_topic_pb2.TrimTopicRequest, _topic_pb2.TrimTopicResponse]
     """Deletes the records before given offsets, like Kafka's DeleteRecords."""
 
-class TopicServiceAsyncStub:
+@_typing.type_check_only
+class TopicServiceAsyncStub(TopicServiceStub):
     """Topic administration. Calls return once the change is applied. See ClusterService for the error
     model.
     """
 
-    CreateTopic: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.CreateTopicRequest,
-        naru.admin.v1.topic_pb2.CreateTopicResponse,
-    ]
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    CreateTopic: _aio.UnaryUnaryMultiCallable[_topic_pb2.CreateTopicRequest, _topic_pb2.CreateTopicResponse]  # type: ignore[assignment]
     """Creates a topic."""
-
-    UpdateTopic: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.UpdateTopicRequest,
-        naru.admin.v1.topic_pb2.UpdateTopicResponse,
-    ]
+    UpdateTopic: _aio.UnaryUnaryMultiCallable[_topic_pb2.UpdateTopicRequest, _topic_pb2.UpdateTopicResponse]  # type: ignore[assignment]
     """Alters topic configs or increases the partition count."""
-
-    DeleteTopic: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.DeleteTopicRequest,
-        naru.admin.v1.topic_pb2.DeleteTopicResponse,
-    ]
+    DeleteTopic: _aio.UnaryUnaryMultiCallable[_topic_pb2.DeleteTopicRequest, _topic_pb2.DeleteTopicResponse]  # type: ignore[assignment]
     """Deletes a topic with all its records."""
-
-    TrimTopic: grpc.aio.UnaryUnaryMultiCallable[
-        naru.admin.v1.topic_pb2.TrimTopicRequest,
-        naru.admin.v1.topic_pb2.TrimTopicResponse,
-    ]
+    TrimTopic: _aio.UnaryUnaryMultiCallable[_topic_pb2.TrimTopicRequest, _topic_pb2.TrimTopicResponse]  # type: ignore[assignment]
     """Deletes the records before given offsets, like Kafka's DeleteRecords."""
 
-class TopicServiceServicer(metaclass=abc.ABCMeta):
+class TopicServiceServicer(metaclass=_abc_1.ABCMeta):
     """Topic administration. Calls return once the change is applied. See ClusterService for the error
     model.
     """
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def CreateTopic(
         self,
-        request: naru.admin.v1.topic_pb2.CreateTopicRequest,
+        request: _topic_pb2.CreateTopicRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.topic_pb2.CreateTopicResponse, collections.abc.Awaitable[naru.admin.v1.topic_pb2.CreateTopicResponse]]:
+    ) -> _typing.Union[_topic_pb2.CreateTopicResponse, _abc.Awaitable[_topic_pb2.CreateTopicResponse]]:
         """Creates a topic."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def UpdateTopic(
         self,
-        request: naru.admin.v1.topic_pb2.UpdateTopicRequest,
+        request: _topic_pb2.UpdateTopicRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.topic_pb2.UpdateTopicResponse, collections.abc.Awaitable[naru.admin.v1.topic_pb2.UpdateTopicResponse]]:
+    ) -> _typing.Union[_topic_pb2.UpdateTopicResponse, _abc.Awaitable[_topic_pb2.UpdateTopicResponse]]:
         """Alters topic configs or increases the partition count."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def DeleteTopic(
         self,
-        request: naru.admin.v1.topic_pb2.DeleteTopicRequest,
+        request: _topic_pb2.DeleteTopicRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.topic_pb2.DeleteTopicResponse, collections.abc.Awaitable[naru.admin.v1.topic_pb2.DeleteTopicResponse]]:
+    ) -> _typing.Union[_topic_pb2.DeleteTopicResponse, _abc.Awaitable[_topic_pb2.DeleteTopicResponse]]:
         """Deletes a topic with all its records."""
 
-    @abc.abstractmethod
+    @_abc_1.abstractmethod
     def TrimTopic(
         self,
-        request: naru.admin.v1.topic_pb2.TrimTopicRequest,
+        request: _topic_pb2.TrimTopicRequest,
         context: _ServicerContext,
-    ) -> typing.Union[naru.admin.v1.topic_pb2.TrimTopicResponse, collections.abc.Awaitable[naru.admin.v1.topic_pb2.TrimTopicResponse]]:
+    ) -> _typing.Union[_topic_pb2.TrimTopicResponse, _abc.Awaitable[_topic_pb2.TrimTopicResponse]]:
         """Deletes the records before given offsets, like Kafka's DeleteRecords."""
 
-def add_TopicServiceServicer_to_server(servicer: TopicServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
+def add_TopicServiceServicer_to_server(servicer: TopicServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

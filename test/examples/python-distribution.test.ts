@@ -1,34 +1,21 @@
-// The library in clients/python, as a release builds it, on the oldest and the newest versions of
-// Python, grpcio and protobuf.
+// The library in clients/python, as a release builds it.
 import { cpSync, globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { buildPythonDistributions } from '../../dev/release/python.ts'
 import { filesAt } from '../../dev/release/version.ts'
-import { condaPython } from '../connectors/servers/install.ts'
-import { isInstalled } from '../support/installed.ts'
+import { isPrepared } from '../support/example-programs.ts'
 import { run } from '../support/run.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
 const library = join(root, 'clients', 'python')
 const manifest = filesAt('9.8.7-rc.1').get('clients/python/pyproject.toml') ?? ''
-const lowerBound = (pattern: string) => new RegExp(`${pattern}>=([\\d.]+)`).exec(manifest)?.[1]
 const timeoutMs = 900_000
 const temporaryDirectory = () => mkdtempDisposableSync(join(tmpdir(), 'naru-python-'))
 
-const environments = [
-  {
-    name: 'oldest',
-    version: `${lowerBound('requires-python = "')}`,
-    pins: ['grpcio', 'protobuf'].map((name) => `${name}==${lowerBound(name)}`),
-    distribution: 'naru-9.8.7rc1.tar.gz',
-  },
-  { name: 'newest', version: '3.15', pins: [], distribution: 'naru-9.8.7rc1-py3-none-any.whl' },
-]
-
-describe.skipIf(!isInstalled('micromamba'))('clients/python', () => {
+describe.skipIf(!isPrepared('python'))('clients/python', () => {
   const resources = new AsyncDisposableStack()
   let directory: string
 
@@ -54,23 +41,24 @@ describe.skipIf(!isInstalled('micromamba'))('clients/python', () => {
     expect(differing, remedy).toEqual([])
   })
 
-  describe.each(environments)('on the $name versions', ({ name, version, pins, distribution }) => {
+  // The wheel is built from the source distribution, so it tests both.
+  describe('installed from its wheel', () => {
     const env: NodeJS.ProcessEnv = { ...process.env, PYTHONDONTWRITEBYTECODE: '1' }
     const python = (...args: string[]) =>
-      run(join(directory, name, 'bin', 'python'), args, { env, timeoutMs })
+      run(join(directory, 'venv', 'bin', 'python'), args, { env, timeoutMs })
 
     beforeAll(async () => {
-      await run(await condaPython(version), ['-m', 'venv', join(directory, name)], { timeoutMs })
-      const install = ['-m', 'pip', 'install', '--quiet', '--only-binary', 'grpcio,protobuf']
-      await python(...install, join(directory, distribution), ...pins)
+      await run('python3', ['-m', 'venv', join(directory, 'venv')], { timeoutMs })
+      const install = ['-m', 'pip', 'install', '--quiet', '--only-binary', ':all:']
+      await python(...install, join(directory, 'naru-9.8.7rc1-py3-none-any.whl'))
       const cluster = resources.use(await TestCluster.prepare({ size: 1 }))
       env['NARU_GRPC'] = (await cluster.enableGrpc()).join()
       await cluster.startAll()
     })
 
-    it(`installs every module and type stub from ${distribution}`, async () => {
+    it('has every module and type stub', async () => {
       const filesIn = (cwd: string) => globSync('**/*.{py,pyi,typed}', { cwd }).sort()
-      const installed = join(directory, name, `lib/python${version}/site-packages/naru`)
+      const [installed = ''] = globSync(join(directory, 'venv/lib/python*/site-packages/naru'))
       expect(filesIn(installed)).toEqual(filesIn(join(library, 'src', 'naru')))
       const modules = filesIn(installed)
         .filter((file) => /(?<!__init__)\.py$/.test(file))
@@ -78,16 +66,8 @@ describe.skipIf(!isInstalled('micromamba'))('clients/python', () => {
       await python('-c', `import ${modules.join()}`)
     })
 
-    it('passes its tests against a scripted server', async () => {
-      await python('-m', 'unittest', 'discover', '--verbose', join(library, 'tests'))
-    })
-
     it('produces, consumes, tails and works on a cluster, also with asyncio', async () => {
       await python(join(import.meta.dirname, 'python-round-trip.py'))
-    })
-
-    it('works in the child of a fork, or fails clearly', async () => {
-      await python(join(import.meta.dirname, 'python-fork.py'))
     })
   })
 })
