@@ -50,8 +50,9 @@ type Consumer struct {
 	mu       sync.Mutex
 	changed  broadcast
 	member   *member
-	waiters  int       // the calls that wait for the group
-	lastCall time.Time // when the last of them returned
+	reporter *time.Timer // reports the progress that finish has held back
+	waiters  int         // the calls that wait for the group
+	lastCall time.Time   // when the last of them returned
 	isClosed bool
 	err      error // why no further stream is opened
 }
@@ -73,6 +74,7 @@ func (c *Client) openConsumer(group string, topics []string, opts []ConsumeOptio
 	config := consumeConfig{&narupb.ConsumeStart{
 		Group: group, Topics: append([]string(nil), topics...), MemberId: randomID(),
 		AutoOffsetReset: FromEarliest().pb, IsolationLevel: readCommitted, CreditRecords: consumeCredit,
+		RecordFormat: packedFormat,
 	}, notices{c.logGap, c.logOpenTransaction}}
 	for _, opt := range opts {
 		opt.consume(&config)
@@ -86,8 +88,10 @@ func (c *Client) openConsumer(group string, topics []string, opts []ConsumeOptio
 		timeout:     cmp.Or(config.ProcessingTimeout.AsDuration(), defaultProcessingTimeout),
 		stopStreams: cancel, stopped: make(chan struct{}), lastCall: time.Now(),
 	}
+	co.reporter = time.AfterFunc(progressInterval, func() { co.locked(co.member.report) })
 	go func() {
 		defer close(co.stopped)
+		defer co.reporter.Stop()
 		err := c.retry(ctx, co.name, firstFrameTimeout, func(a *attempt) error {
 			err := co.serve(ctx, a)
 			co.awaitApplication(ctx, status.Code(err) == codes.Aborted)
@@ -156,6 +160,7 @@ func (co *Consumer) poll(ctx context.Context, records []Record, limits pollLimit
 				records = m.take(records, count)
 				return true, nil
 			}
+			m.report()
 			return false, nil
 		})
 		if err != nil || notice == nil {
@@ -180,7 +185,16 @@ func (co *Consumer) notify(ctx context.Context, notice *narupb.ConsumeResponse) 
 
 // finish finishes the first n outstanding records, which the broker commits within a second.
 func (co *Consumer) finish(n int) {
-	co.locked(func() { co.member.finish(n) })
+	co.locked(func() {
+		m := co.member
+		isScheduled := len(m.unreported) > 0
+		m.finish(n)
+		if delay := m.reportDelay(); delay <= 0 {
+			m.report()
+		} else if !isScheduled {
+			co.reporter.Reset(delay)
+		}
+	})
 }
 
 // Commit finishes the records of the last Poll, and waits until the group has stored their offsets.
@@ -306,6 +320,21 @@ func (co *Consumer) wait(
 		}
 		co.mu.Lock()
 	}
+}
+
+// A consumeFrame is a response with its validated records, if it has any.
+type consumeFrame struct {
+	*narupb.ConsumeResponse
+	records recordList
+}
+
+func receiveConsumeFrame(stream narupb.ConsumerService_ConsumeClient) (*consumeFrame, error) {
+	response, err := stream.Recv()
+	if err != nil {
+		return nil, err
+	}
+	records, err := recordsOf(response.GetBatch())
+	return &consumeFrame{response, records}, err
 }
 
 func (co *Consumer) serve(ctx context.Context, a *attempt) error {

@@ -12,7 +12,11 @@ import (
 	"naru.dev/naru/narupb"
 )
 
-const progressInterval = 100 * time.Millisecond
+const (
+	progressInterval = 100 * time.Millisecond
+	// Finished records of this size are reported at once, so that the broker refills its window.
+	progressBytes = 512 << 10
+)
 
 // A member is the state of a group member, which outlives its streams. It queues the records of a
 // stream. Those that the application has taken are outstanding until it finishes them, and are then
@@ -45,6 +49,8 @@ type session struct {
 	revoking             map[topicPartition]bool
 	gaps                 map[topicPartition]*narupb.Gap // the last of each partition, until it is acknowledged
 	unreported, reported map[topicPartition]int64
+	unreportedBytes      int
+	reportedAt           time.Time
 	// The Commit frames that were sent, and how many of them the broker has responded to.
 	commitsSent, commitsDone int
 }
@@ -67,7 +73,7 @@ type progress struct {
 
 type queuedBatch struct {
 	key          topicPartition
-	records      []Record
+	records      recordList
 	origin       string
 	isWindowFull bool
 	progress     *progress
@@ -76,25 +82,13 @@ type queuedBatch struct {
 
 // isRepeat reports whether the next record was finished in an earlier delivery.
 func (b *queuedBatch) isRepeat() bool {
-	return len(b.records) > 0 && b.records[0].Offset < b.progress.ends[b.origin]
+	return b.records.len() > 0 && b.records.offset(0) < b.progress.ends[b.origin]
 }
 
 // A span is the first records of a batch.
 type span struct {
 	*queuedBatch
 	count int
-}
-
-// A seek is sent as a Seek and a Commit frame. The broker responds to the first with Assigned, and
-// to the second with Committed. AutoCommitted cannot confirm a seek: it may be that of an earlier
-// commit, which was still running at the old position.
-type seek struct {
-	key         topicPartition
-	to          *narupb.Position
-	commit      int  // the number of its Commit frame in the current stream; 0 if it is not sent
-	hasMoved    bool // whether the Assigned frame has arrived
-	isAbandoned bool
-	isDone      bool
 }
 
 func newMember() *member {
@@ -118,14 +112,16 @@ func (m *member) detach() {
 }
 
 func (m *member) apply(frame *consumeFrame) {
-	if b := frame.batch; b != nil {
-		m.addBatch(b)
-	}
-	switch f := frame.other.GetFrame().(type) {
+	switch f := frame.Frame.(type) {
+	case *narupb.ConsumeResponse_Batch:
+		m.addBatch(&queuedBatch{
+			key: frame.records.topicPartition, records: frame.records,
+			origin: f.Batch.Origin, isWindowFull: f.Batch.IsWindowFull,
+		})
 	case *narupb.ConsumeResponse_Gap:
-		m.addGap(frame.other)
+		m.addGap(frame.ConsumeResponse)
 	case *narupb.ConsumeResponse_OpenTransaction:
-		m.addNotice(frame.other)
+		m.addNotice(frame.ConsumeResponse)
 	case *narupb.ConsumeResponse_AutoCommitted:
 		for _, p := range f.AutoCommitted.Offsets {
 			if key := (topicPartition{p.Topic, p.Partition}); !m.isSeeking(key) {
@@ -144,6 +140,7 @@ func (m *member) apply(frame *consumeFrame) {
 			m.revoking[topicPartition{p.Topic, p.Partition}] = true
 		}
 		m.interrupted.Store(true)
+		m.report()
 		m.release()
 	case *narupb.ConsumeResponse_Revoked:
 		for _, p := range f.Revoked.Partitions {
@@ -153,7 +150,7 @@ func (m *member) apply(frame *consumeFrame) {
 }
 
 func (m *member) addBatch(b *queuedBatch) {
-	if len(b.records) == 0 || m.isLeavingPosition(b.key) {
+	if b.records.len() == 0 || m.isLeavingPosition(b.key) {
 		return
 	}
 	b.progress = m.progressOf(b.key)
@@ -202,7 +199,7 @@ func (m *member) finishNotice(notice *narupb.ConsumeResponse) {
 // available counts the queued records up to a limit, and reports whether they fill a window.
 func (m *member) available(limit int) (count int, isWindowFull bool) {
 	for _, b := range m.queue {
-		count, isWindowFull = count+len(b.records), isWindowFull || b.isWindowFull
+		count, isWindowFull = count+b.records.len(), isWindowFull || b.isWindowFull
 		if count >= limit {
 			return limit, isWindowFull
 		}
@@ -216,14 +213,15 @@ func (m *member) take(records []Record, count int) []Record {
 	records = slices.Grow(records, count)
 	for i := 0; count > 0; i++ {
 		b := m.queue[i]
-		n := min(count, len(b.records))
-		m.outstanding, records = append(m.outstanding, span{b, n}), append(records, b.records[:n]...)
+		n := min(count, b.records.len())
+		m.outstanding, records = append(m.outstanding, span{b, n}), b.records.appendTo(records, n)
 		count -= n
 	}
 	return records
 }
 
-// finish finishes the first count outstanding records. The others can be taken again.
+// finish finishes the first count outstanding records, which are then unreported. The others can be
+// taken again.
 func (m *member) finish(count int) {
 	m.wantsCommit = false
 	if count > 0 && len(m.outstanding) > 0 {
@@ -238,8 +236,6 @@ func (m *member) finish(count int) {
 	}
 	clear(m.outstanding)
 	m.outstanding = m.outstanding[:0]
-	m.removeEmptyBatches()
-	m.report()
 	if last != nil && time.Since(m.turn) >= progressInterval {
 		m.endTurn(last.key)
 	}
@@ -247,14 +243,18 @@ func (m *member) finish(count int) {
 }
 
 func (m *member) finishSpan(s span) {
-	end := s.records[s.count-1].Offset + 1
+	end := s.records.offset(s.count-1) + 1
 	if s.origin != "" {
 		s.progress.ends[s.origin] = end
 	}
 	if s.isDropped {
 		m.skipRepeats(s.key)
 	} else {
-		m.unreported[s.key], s.records = end, s.records[s.count:]
+		m.unreported[s.key] = end
+		m.unreportedBytes += s.count * s.records.meanBytes
+		if s.records.skip(s.count); s.records.len() == 0 {
+			m.dequeue(s.queuedBatch)
+		}
 	}
 	switch {
 	case s.progress != m.progress[s.key] || end <= s.progress.committed && !s.isDropped:
@@ -273,17 +273,20 @@ func (m *member) skipRepeats(key topicPartition) {
 			continue
 		}
 		for b.isRepeat() {
-			m.unreported[key], b.records = b.records[0].Offset+1, b.records[1:]
+			m.unreported[key] = b.records.offset(0) + 1
+			b.records.skip(1)
 		}
-		if len(b.records) > 0 {
+		if b.records.len() > 0 {
 			break
 		}
 	}
-	m.removeEmptyBatches()
+	m.queue = slices.DeleteFunc(m.queue, func(b *queuedBatch) bool { return b.records.len() == 0 })
 }
 
-func (m *member) removeEmptyBatches() {
-	m.queue = slices.DeleteFunc(m.queue, func(b *queuedBatch) bool { return len(b.records) == 0 })
+// dequeue takes a time that grows with the batch's position, which is usually 0.
+func (m *member) dequeue(b *queuedBatch) {
+	copy(m.queue[1:], m.queue[:slices.Index(m.queue, b)])
+	m.queue[0], m.queue = nil, m.queue[1:]
 }
 
 // endTurn moves a partition's batches behind the others, which need not wait for its backlog.
@@ -367,6 +370,7 @@ func (m *member) release() {
 	if len(m.revoking) == 0 || len(m.outstanding) > 0 {
 		return
 	}
+	m.report()
 	released := &narupb.Released{}
 	for key := range m.revoking {
 		m.drop(key)
@@ -395,6 +399,7 @@ func (m *member) revoke(key topicPartition) {
 func (m *member) drop(key topicPartition) {
 	m.dropBatches(func(b *queuedBatch) bool { return b.key == key })
 	delete(m.gaps, key)
+	delete(m.unreported, key)
 }
 
 func (m *member) dropBatches(matches func(*queuedBatch) bool) {
@@ -403,6 +408,14 @@ func (m *member) dropBatches(matches func(*queuedBatch) bool) {
 		return b.isDropped
 	})
 	m.interrupted.Store(true)
+}
+
+// reportDelay returns how long the progress may stay unreported while the application is busy.
+func (m *member) reportDelay() time.Duration {
+	if m.unreportedBytes >= progressBytes {
+		return 0
+	}
+	return progressInterval - time.Since(m.reportedAt)
 }
 
 // report sends the progress that the broker does not have yet.
@@ -418,6 +431,7 @@ func (m *member) report() {
 		p.reported = max(p.reported, offset)
 	}
 	clear(m.unreported)
+	m.unreportedBytes, m.reportedAt = 0, time.Now()
 	m.send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Processed{Processed: processed}})
 	if m.wantsCommit && len(m.unconfirmed) > 0 {
 		m.sendCommit()
@@ -426,6 +440,7 @@ func (m *member) report() {
 
 // requestCommit commits the unconfirmed records now, or once a stream has delivered them again.
 func (m *member) requestCommit() {
+	m.report()
 	m.wantsCommit = len(m.unconfirmed) > 0
 	if m.wantsCommit && len(m.reported) > 0 {
 		m.sendCommit()
@@ -435,54 +450,4 @@ func (m *member) requestCommit() {
 func (m *member) sendCommit() {
 	m.commitsSent++
 	m.send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Commit{}})
-}
-
-func (m *member) startSeek(s *seek) {
-	m.seek = s
-	m.outstanding = slices.DeleteFunc(m.outstanding, func(o span) bool { return o.key == s.key })
-	m.sendSeek()
-	m.release()
-}
-
-// sendSeek sends the pending seek, if its partition is assigned.
-func (m *member) sendSeek() {
-	s := m.seek
-	if s == nil || s.commit > 0 || !m.owned[s.key] {
-		return
-	}
-	m.drop(s.key)
-	partition := &narupb.TopicPartition{Topic: s.key.topic, Partition: s.key.partition}
-	m.send(&narupb.ConsumeRequest{Frame: &narupb.ConsumeRequest_Seek{
-		Seek: &narupb.Seek{Partition: partition, To: s.to},
-	}})
-	m.sendCommit()
-	s.commit = m.commitsSent
-}
-
-// resetSeek prepares the pending seek for being sent again.
-func (m *member) resetSeek() {
-	if s := m.seek; s != nil {
-		s.commit, s.hasMoved = 0, false
-		if s.isAbandoned {
-			m.seek = nil
-		}
-	}
-}
-
-// abandonSeek keeps a seek only if the broker's response is on its way.
-func (m *member) abandonSeek(s *seek) {
-	s.isAbandoned = true
-	if m.seek == s && s.commit == 0 {
-		m.seek = nil
-	}
-}
-
-// isSeeking reports whether a seek in the partition is sent, but not confirmed.
-func (m *member) isSeeking(key topicPartition) bool {
-	return m.seek != nil && m.seek.key == key && m.seek.commit > 0
-}
-
-// isLeavingPosition reports whether the partition's frames are still those from before a seek.
-func (m *member) isLeavingPosition(key topicPartition) bool {
-	return m.isSeeking(key) && !m.seek.hasMoved
 }

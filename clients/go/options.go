@@ -36,7 +36,10 @@ type tailConfig struct {
 	notices
 }
 
-const readCommitted = narupb.IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED
+const (
+	readCommitted = narupb.IsolationLevel_ISOLATION_LEVEL_READ_COMMITTED
+	packedFormat  = narupb.RecordFormat_RECORD_FORMAT_PACKED
+)
 
 // ToPartition is a [ProduceOption] that chooses the partition, whatever the key.
 type ToPartition int32

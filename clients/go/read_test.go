@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -129,6 +130,38 @@ func TestConsume(t *testing.T) {
 		r.finish(3, nil)
 		s.expect(processed(0, 4))
 	})
+	script(t, "reports quick batches together, within 100 ms", func(t *testing.T, c *cluster) {
+		r := c.read(func(ctx context.Context, handle naru.Handler) error {
+			return c.ConsumeBatches(ctx, "g", []string{"t"}, 1, 0,
+				func(ctx context.Context, records []naru.Record) error { return handle(ctx, records[0]) })
+		})
+		large := strings.Replace(batch(0, 6), "offset", "value: '"+strings.Repeat("x", 512<<10)+"' offset", 1)
+		s, start := c.accept(batch(0, 1, 2, 3, 4, 5), large, batch(0, 7, 8, 9, 10)), time.Now()
+		finish := func(after time.Duration, offsets ...int64) {
+			t.Helper()
+			for _, offset := range offsets {
+				r.finish(offset, nil)
+			}
+			s.expect(processed(0, int(slices.Max(offsets))+1))
+			equal(t, time.Since(start), after)
+		}
+		finish(0, 1)
+		finish(100*time.Millisecond, 2, 3, 4) // while the next handler hangs
+		finish(100*time.Millisecond, 5, 6)    // to refill the window
+		finish(100*time.Millisecond, 7, 8, 9, 10)
+		s.send(batch(0, 11, 12, 13))
+		r.finish(11, nil)
+		s.send("revoking {partitions {topic: 't'}}")
+		s.expect(processed(0, 12))
+		finish(100*time.Millisecond, 12)
+		s.expect("released {partitions {topic: 't'}}")
+	})
+	script(t, "replaces a stream that sends a malformed index", func(t *testing.T, c *cluster) {
+		r := c.consume()
+		c.accept("batch {packed {index: 'short'}}")
+		c.accept(`batch {packed {base_offset: 4 data: '\0' index: '` + strings.Repeat(`\0`, 32) + "'}}")
+		r.finish(4, nil)
+	})
 	script(t, "releases a revoked partition after the current record", func(t *testing.T, c *cluster) {
 		r, s := c.consume(), c.accept(batch(0, 1, 2), batch(1, 10), batch(0, 3))
 		s.send("revoking {partitions {topic: 't'}}")
@@ -155,7 +188,8 @@ func TestConsume(t *testing.T) {
 		r.finish(5, nil)
 		s = c.accept(batch(0, 2))
 		s.match(s.first, "start {group: 'g' topics: 't' auto_offset_reset {earliest {}} member_id: '"+id+
-			"' credit_records: 100000 isolation_level: ISOLATION_LEVEL_READ_COMMITTED}")
+			"' credit_records: 100000 isolation_level: ISOLATION_LEVEL_READ_COMMITTED"+
+			" record_format: RECORD_FORMAT_PACKED}")
 		r.finish(2, nil)
 		s.expect(processed(0, 3))
 	})
@@ -278,7 +312,8 @@ func TestTail(t *testing.T) {
 		r.finish(2, nil)
 		s := c.accept()
 		s.match(s.first, `topic: 't' cursor: 'b' position {timestamp_ms: 5} until_end: true
-			isolation_level: ISOLATION_LEVEL_READ_UNCOMMITTED continue_at_gaps: true`)
+			isolation_level: ISOLATION_LEVEL_READ_UNCOMMITTED continue_at_gaps: true
+			record_format: RECORD_FORMAT_PACKED`)
 		s.end(codes.OK)
 		equal(t, <-r.done, nil)
 	})

@@ -8,6 +8,9 @@ import (
 )
 
 // A Record is an entry of a topic. A nil key or value is null, which differs from an empty one.
+//
+// The records that a consumer or [Client.Tail] has fetched together share their memory, so copy the
+// keys and values that you keep for long.
 type Record struct {
 	Topic   string
 	Key     []byte // chooses the partition, as in Kafka's Java client
@@ -32,8 +35,7 @@ type Metadata struct {
 	Offset    int64
 }
 
-// A Handler processes a record, and may retain it. In a group, the keys and values of a fetched batch
-// share their memory, so copy those that you keep for long.
+// A Handler processes a record, and may retain it.
 type Handler func(ctx context.Context, r Record) error
 
 func fromProto(topic string, partition int32, pb *narupb.Record) Record {

@@ -31,11 +31,18 @@ const (
 	idleInterval = time.Second
 	// What brokers assume if a stream has no processing_timeout.
 	defaultProcessingTimeout = 5 * time.Minute
+
+	// The HTTP/2 window covers a consumer's credit. To adapt it, grpc would send a ping for each
+	// response, which the broker must respond to.
+	streamWindowBytes = 8 << 20
+	socketBufferBytes = 256 << 10
 )
 
 var (
 	errSilent = status.Error(codes.DeadlineExceeded, "the broker does not respond")
 	errEnded  = status.Error(codes.Unavailable, "the stream has ended")
+
+	errMalformed = status.Error(codes.Internal, "the broker has sent a malformed frame")
 )
 
 // A conn is a connection to one address, which all attempts share until one of them fails. A retry
@@ -57,8 +64,14 @@ func (c *Client) acquire() (*conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current == nil {
-		roundRobin := grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`)
-		cc, err := c.dial("dns:///"+c.addresses[c.next], roundRobin)
+		cc, err := c.dial("dns:///"+c.addresses[c.next],
+			grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`),
+			grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{})),
+			grpc.WithStaticStreamWindowSize(streamWindowBytes),
+			grpc.WithStaticConnWindowSize(2*streamWindowBytes),
+			grpc.WithReadBufferSize(socketBufferBytes),
+			grpc.WithWriteBufferSize(socketBufferBytes),
+		)
 		if err != nil {
 			return nil, err
 		}

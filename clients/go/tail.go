@@ -15,7 +15,9 @@ func (c *Client) Tail(
 	ctx context.Context, topic string, opts ...TailOption,
 ) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		request := &narupb.TailRequest{Topic: topic, IsolationLevel: readCommitted, ContinueAtGaps: true}
+		request := &narupb.TailRequest{
+			Topic: topic, IsolationLevel: readCommitted, ContinueAtGaps: true, RecordFormat: packedFormat,
+		}
 		config := &tailConfig{request, notices{stopAtGap, c.logOpenTransaction}}
 		for _, opt := range opts {
 			opt.tail(config)
@@ -35,14 +37,19 @@ func (c *Client) Tail(
 				if err != nil {
 					return err
 				}
+				records, err := recordsOf(response.Batch)
+				if err != nil {
+					return err
+				}
 				if noticeErr = config.all(ctx, response); noticeErr != nil {
 					return nil
 				}
-				for _, record := range response.Batch.GetRecords() {
+				for i := range records.len() {
 					if err := ctx.Err(); err != nil {
 						return err
 					}
-					if !yield(fromProto(topic, response.Batch.Partition, record), nil) {
+					var record Record
+					if records.read(i, &record); !yield(record, nil) {
 						return nil
 					}
 				}

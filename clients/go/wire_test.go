@@ -2,7 +2,6 @@ package naru
 
 import (
 	"math/rand/v2"
-	"reflect"
 	"testing"
 	"time"
 
@@ -33,13 +32,10 @@ func randomRecord(random *rand.Rand) *narupb.Record {
 }
 
 // The generated code is the oracle.
-func TestWireFormat(t *testing.T) {
+func TestRecordEncoding(t *testing.T) {
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		want := &narupb.ConsumedBatch{
-			Topic: "t", Partition: random.Int32N(300), Origin: "o", IsWindowFull: seed%2 == 0,
-			Member: &narupb.MemberEpoch{MemberId: "ignored"},
-		}
+		want := &narupb.ProduceRequest{Topic: "t"}
 		var encoded []byte
 		for range random.IntN(5) {
 			pb := randomRecord(random)
@@ -49,28 +45,13 @@ func TestWireFormat(t *testing.T) {
 			}
 			encoded, want.Records = r.appendTo(encoded, r.encodedSize()), append(want.Records, pb)
 		}
-		var request narupb.ProduceRequest
-		err := proto.Unmarshal(encoded, &request)
-		if err != nil || !proto.Equal(&request, &narupb.ProduceRequest{Records: want.Records}) {
-			t.Fatalf("seed %d: encoded %v (%v), want %v", seed, &request, err, want.Records)
+		request, got := &narupb.ProduceRequest{Topic: "t"}, &narupb.ProduceRequest{}
+		request.ProtoReflect().SetUnknown(encoded)
+		for range 2 { // grpc marshals again for a transparent retry
+			data, _ := codec{}.Marshal(request)
+			if err := proto.Unmarshal(data.Materialize(), got); err != nil || !proto.Equal(got, want) {
+				t.Fatalf("seed %d: encoded %v (%v), want %v", seed, got, err, want)
+			}
 		}
-
-		records := []Record{}
-		for _, pb := range want.Records {
-			pb.Offset = random.Int64() >> random.IntN(64)
-			records = append(records, fromProto("t", want.Partition, pb))
-		}
-		data, _ := proto.Marshal(&narupb.ConsumeResponse{Frame: &narupb.ConsumeResponse_Batch{Batch: want}})
-		frame, err := decodeConsumeFrame(data)
-		if err != nil || !reflect.DeepEqual(frame.batch, &queuedBatch{
-			key: topicPartition{"t", want.Partition}, records: records, origin: "o", isWindowFull: want.IsWindowFull,
-		}) {
-			t.Fatalf("seed %d: decoded %v (%v), want %v", seed, frame, err, want)
-		}
-		if _, err := decodeConsumeFrame(data[:1+random.IntN(len(data)-1)]); err == nil {
-			t.Fatalf("seed %d: a truncated frame was accepted", seed)
-		}
-		data[random.IntN(len(data))] = byte(random.Uint32())
-		decodeConsumeFrame(data) // must not panic
 	}
 }
