@@ -1,6 +1,7 @@
 package naru
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -24,8 +25,9 @@ type batch struct {
 	route
 	data    []byte // the encoded records
 	entries []entry
-	size    int           // in the buffer
-	done    chan struct{} // closed after the callbacks
+	size    int             // in the buffer
+	items   int             // the records and their headers
+	done    []chan struct{} // one for each merged batch; closed after the callbacks
 	// What is left to send, in order: at first the whole batch, and after a rejection its parts.
 	requests []*request
 }
@@ -41,6 +43,7 @@ type entry struct {
 	unknown bool // an attempt that was not acknowledged may have stored the record
 }
 
+func (e *entry) size() int   { return int(e.end - e.start) }
 func (e *entry) final() bool { return e.written || e.err != nil }
 
 // A request is the content of a ProduceRequest, which is the same in every attempt.
@@ -54,6 +57,7 @@ type request struct {
 	isReplacement bool
 	attempts      int       // those that a broker may have started
 	sentAt        time.Time // zero unless the request is in flight
+	bytesInFlight int       // once it was sent
 }
 
 type idempotencyKey struct {
@@ -71,6 +75,29 @@ type rejection struct {
 	entries []*entry
 	key     idempotencyKey // of the last request for these entries
 }
+
+// mergeBatches joins batches of one route.
+func mergeBatches(batches []*batch) *batch {
+	if len(batches) == 1 {
+		return batches[0]
+	}
+	merged := &batch{route: batches[0].route}
+	var data [][]byte
+	var entries [][]entry
+	var start int32
+	for _, b := range batches {
+		for i := range b.entries {
+			b.entries[i].start += start
+			b.entries[i].end += start
+		}
+		data, entries, start = append(data, b.data), append(entries, b.entries), start+int32(len(b.data))
+		merged.size, merged.done = merged.size+b.size, append(merged.done, b.done...)
+	}
+	merged.data, merged.entries = bytes.Join(data, nil), slices.Concat(entries...)
+	return merged
+}
+
+func (b *batch) isMerged() bool { return len(b.done) > 1 }
 
 // seal prepares a batch for sending, once it gets no more records.
 func (b *batch) seal() {
@@ -108,8 +135,10 @@ func (r *request) chooseKey() {
 
 func (r *request) isExpired() bool { return !time.Now().Before(r.key.deadline) }
 
-func (r *request) toProto(topic string) *narupb.ProduceRequest {
-	pb := &narupb.ProduceRequest{Topic: topic, IdempotencyKey: r.key.value, IsReplacement: r.isReplacement}
+func (r *request) toProto(topic string, compression narupb.Compression) *narupb.ProduceRequest {
+	pb := &narupb.ProduceRequest{
+		Topic: topic, IdempotencyKey: r.key.value, IsReplacement: r.isReplacement, Compression: compression,
+	}
 	if r.isExplicit {
 		pb.Partition = &r.partition
 	}

@@ -3,6 +3,7 @@ package naru
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 )
 
@@ -11,9 +12,9 @@ const (
 	maxBatchBytes  = 512 << 10
 	// Brokers reject a request above 16 MiB with RESOURCE_EXHAUSTED, which would be retried.
 	maxRecordBytes = 16<<20 - 1024
-	// The overhead covers a record's entry, and keeps a request below the limit of 10,000 records.
+	// The overhead covers a record's entry.
 	recordOverhead = 64
-	// This keeps a request below the limit of 100,000 elements, of which a header has up to three.
+	// This keeps a batch below maxRequestItems.
 	headerOverhead = 16
 )
 
@@ -68,7 +69,7 @@ func (c *Client) enqueue(
 	start := len(b.data)
 	b.data = r.appendTo(b.data, encodedSize)
 	b.entries = append(b.entries, entry{start: int32(start), end: int32(len(b.data)), done: done})
-	b.size += size
+	b.size, b.items = b.size+size, b.items+1+len(r.Headers)
 	buf.size += size
 	return nil, nil
 }
@@ -92,9 +93,9 @@ func (q *topicQueue) batchFor(to route, size int) *batch {
 		}
 		break
 	}
-	b := &batch{route: to, done: make(chan struct{})}
+	b := &batch{route: to, done: []chan struct{}{make(chan struct{})}}
 	b.data, b.entries = make([]byte, 0, dataSize), make([]entry, 0, entryCount)
-	q.waiting, q.done = append(q.waiting, b), b.done
+	q.waiting, q.done = append(q.waiting, b), b.done[0]
 	if size >= maxBatchBytes {
 		q.due = len(q.waiting)
 	}
@@ -102,18 +103,32 @@ func (q *topicQueue) batchFor(to route, size int) *batch {
 	return b
 }
 
-// take removes the first batch of a queue if it is due. With flush, all waiting batches become due.
-func (buf *buffer) take(q *topicQueue, flush bool) (b *batch, hasMore bool) {
+// take removes the first batch of a queue if it is due, and those that can be merged with it up to a
+// size. With flush, all waiting batches become due.
+func (buf *buffer) take(q *topicQueue, flush bool, maxSize int) (taken []*batch, hasMore bool) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	if flush {
 		q.due = len(q.waiting)
 	}
-	if q.due > 0 {
-		b, q.waiting[0] = q.waiting[0], nil
-		q.waiting, q.due = q.waiting[1:], q.due-1
+	count := min(q.due, max(mergeable(q.waiting[:q.due], maxSize), 1))
+	taken = slices.Clone(q.waiting[:count])
+	clear(q.waiting[:count])
+	q.waiting, q.due = q.waiting[count:], q.due-count
+	return taken, len(q.waiting) > 0
+}
+
+// mergeable counts the first batches that fit in one request. A large record stays alone, because
+// its partition may reject it.
+func mergeable(batches []*batch, maxSize int) int {
+	var size, items int
+	for i, b := range batches {
+		size, items = size+b.size, items+b.items
+		if b.isExplicit || b.size > maxBatchBytes || size > maxSize || items > maxRequestItems {
+			return i
+		}
 	}
-	return b, len(q.waiting) > 0
+	return len(batches)
 }
 
 // retire removes a topic's queue if it is empty. A later record then starts a new writer.
@@ -133,7 +148,9 @@ func (buf *buffer) free(b *batch) {
 	defer buf.mu.Unlock()
 	buf.size -= b.size
 	buf.freed.notify()
-	close(b.done)
+	for _, done := range b.done {
+		close(done)
+	}
 }
 
 func (buf *buffer) keepError(err error) {

@@ -36,6 +36,8 @@ import (
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
 	"google.golang.org/grpc/status"
+
+	"naru.dev/naru/narupb"
 )
 
 // ErrClosed is returned by calls on a closed [Client] or [Consumer].
@@ -56,16 +58,28 @@ type Config struct {
 	// Token returns an OAuth bearer token. Every call to a broker asks for one, possibly
 	// concurrently, so the function should cache it.
 	Token func(context.Context) (string, error)
+	// Compression is the codec with which the brokers store the written records: "gzip", "snappy",
+	// "lz4", "zstd", or empty for none. The records travel to the first broker uncompressed.
+	Compression string
 	// Logger receives warnings, such as retries. The default is [slog.Default].
 	Logger *slog.Logger
 	// DialOptions are applied after the client's own, for example to add tracing.
 	DialOptions []grpc.DialOption
 }
 
+var compressions = map[string]narupb.Compression{
+	"":       narupb.Compression_COMPRESSION_UNSPECIFIED,
+	"gzip":   narupb.Compression_COMPRESSION_GZIP,
+	"snappy": narupb.Compression_COMPRESSION_SNAPPY,
+	"lz4":    narupb.Compression_COMPRESSION_LZ4,
+	"zstd":   narupb.Compression_COMPRESSION_ZSTD,
+}
+
 // A Client talks to one cluster, and is safe for concurrent use.
 type Client struct {
 	addresses   []string
 	dialOptions []grpc.DialOption
+	compression narupb.Compression
 	logger      *slog.Logger
 	lifetime    context.Context // ends with Close
 	stop        context.CancelFunc
@@ -96,7 +110,13 @@ func NewClient(cfg Config) (*Client, error) {
 	if (cfg.Username == "") != (cfg.Password == "") || cfg.Username != "" && cfg.Token != nil {
 		return nil, errors.New("naru: a login needs either a username and a password, or a token")
 	}
+	compression, ok := compressions[cfg.Compression]
+	if !ok {
+		return nil, fmt.Errorf(
+			"naru: compression must be gzip, snappy, lz4, zstd or empty, got %q", cfg.Compression)
+	}
 	c := &Client{
+		compression: compression,
 		addresses:   slices.Clone(cfg.Addresses),
 		dialOptions: cfg.dialOptions(),
 		logger:      cmp.Or(cfg.Logger, slog.Default()),

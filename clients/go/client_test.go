@@ -168,6 +168,7 @@ func TestNewClientRejectsInvalidSettings(t *testing.T) {
 		"must be host:port":           {Addresses: []string{"http://broker:9192"}},
 		"a username and a password":   {Addresses: []string{"broker:9192"}, Username: "ada"},
 		"must name a PEM certificate": {},
+		`or empty, got "brotli"`:      {Addresses: []string{"broker:9192"}, Compression: "brotli"},
 	} {
 		_, err := naru.NewClient(cfg)
 		fails(t, err, want)

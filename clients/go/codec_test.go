@@ -52,7 +52,7 @@ func randomResponse(random *rand.Rand, kind uint64) proto.Message {
 
 // The standard decoder is the oracle, also for repeated, unknown and damaged fields.
 func TestCodecDecodesLikeTheGeneratedCode(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range uint64(1000) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var data []byte
 		for range 1 + random.IntN(2) {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"naru.dev/naru"
 	"naru.dev/naru/narupb"
@@ -29,8 +30,14 @@ type model struct {
 	limit       int  // on the records that a request has for one partition
 	logs        [modelPartitions][]string
 	stored      [modelPartitions]map[string]storedBatch // by idempotency key
-	maxQueued   int
+	seen        *coverage
 	streams     sync.WaitGroup
+}
+
+// A coverage tells which cases the runs have reached.
+type coverage struct {
+	isPipelined, isMerged bool
+	isPartlySkipped       bool // a request has written one partition, and skipped a failed one
 }
 
 type storedBatch struct {
@@ -59,10 +66,6 @@ func (m *model) serve(server grpc.ServerStream) error {
 		var failure error
 		failed, isSilent := map[int32]bool{}, false
 		for r := range requests {
-			// Only requests that name their partition can be running when an earlier one fails.
-			if failure != nil && r.Partition == nil {
-				break
-			}
 			if !isSilent && m.hasFault() {
 				if isSilent = true; m.intN(2) == 0 {
 					result <- status.Error(codes.Unavailable, "the stream has broken")
@@ -80,7 +83,8 @@ func (m *model) serve(server grpc.ServerStream) error {
 			if failure == nil {
 				failure = err
 			}
-			if failure != nil && (r.Partition == nil || len(requests) == 0) {
+			// Any number of the later requests may have been started before the failure.
+			if failure != nil && (len(requests) == 0 || m.intN(4) == 0) {
 				break
 			}
 		}
@@ -101,7 +105,9 @@ func (m *model) write(
 ) (response *narupb.ProduceResponse, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.maxQueued = max(m.maxQueued, queued)
+	m.seen.isPipelined = m.seen.isPipelined || queued > 0
+	m.seen.isMerged = m.seen.isMerged || proto.Size(r) > 600<<10
+	var hasWritten, hasSkipped bool
 	if m.isLimitLive && m.random.IntN(10) == 0 {
 		m.limit = 1 + m.random.IntN(20)
 	}
@@ -122,6 +128,7 @@ func (m *model) write(
 		if !failed[p] {
 			offset, failure = m.append(p, r, indexes[p])
 		}
+		hasWritten, hasSkipped = hasWritten || failure == nil, hasSkipped || failed[p]
 		for n, i := range indexes[p] {
 			response.Records[i] = &narupb.RecordMetadata{Partition: p, Offset: int64(offset + n)}
 			if failure != nil {
@@ -137,6 +144,7 @@ func (m *model) write(
 			}
 		}
 	}
+	m.seen.isPartlySkipped = m.seen.isPartlySkipped || hasWritten && hasSkipped
 	return response, err
 }
 
@@ -174,14 +182,14 @@ func (m *model) append(p int32, r *narupb.ProduceRequest, indexes []int) (int, *
 
 // The oracle compares only what the application has seen with the logs.
 func TestProducerAgainstModel(t *testing.T) {
-	pipelinedRuns := 0
+	var seen coverage
 	const runs = 60
 	for seed := range uint64(runs) {
 		script(t, fmt.Sprint("seed ", seed), func(t *testing.T, c *cluster) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			m := &model{
 				random: rand.New(rand.NewPCG(seed, 1)), faultRate: float64(seed%3) / 20,
-				isLimitLive: seed%4 == 0, limit: 4 << random.IntN(6),
+				isLimitLive: seed%4 == 0, limit: 4 << random.IntN(6), seen: &seen,
 			}
 			for p := range m.stored {
 				m.stored[p] = map[string]storedBatch{}
@@ -189,6 +197,11 @@ func TestProducerAgainstModel(t *testing.T) {
 			c.model = m.serve
 			c.health.Store(new(string))
 			badPercent, explicitPercent := 4*random.IntN(3), 50*random.IntN(3)
+			// A backlog of bulky records makes the writer merge its batches.
+			isBulky := seed%5 == 0
+			if isBulky {
+				explicitPercent /= 25
+			}
 
 			type call struct {
 				value     string
@@ -209,14 +222,18 @@ func TestProducerAgainstModel(t *testing.T) {
 					cl.value += []string{" invalid", " large"}[random.IntN(2)]
 				}
 				record := naru.Record{Topic: "t", Key: []byte{key}, Value: []byte(cl.value)}
-				if random.IntN(75) == 0 {
+				if isBulky {
+					record.Value = append(record.Value, make([]byte, 30<<10)...)
+				} else if random.IntN(75) == 0 {
 					record.Value = append(record.Value, make([]byte, 300<<10)...)
 				}
 				calls = append(calls, cl)
 				equal(t, c.ProduceAsync(t.Context(), record, func(m naru.Metadata, err error) {
 					cl.result, reported = result{m, err}, append(reported, cl)
 				}, opts...), nil)
-				time.Sleep(time.Duration(random.IntN(3)*random.IntN(3)) * time.Millisecond)
+				if !isBulky {
+					time.Sleep(time.Duration(random.IntN(3)*random.IntN(3)) * time.Millisecond)
+				}
 			}
 			equal(t, c.Close(), nil)
 			time.Sleep(time.Minute)
@@ -247,12 +264,9 @@ func TestProducerAgainstModel(t *testing.T) {
 					}
 				}
 			}
-			if m.maxQueued > 0 {
-				pipelinedRuns++
-			}
 		})
 	}
-	if pipelinedRuns == 0 && !t.Failed() {
-		t.Error("no run had several requests in flight")
+	if seen != (coverage{true, true, true}) && !t.Failed() {
+		t.Errorf("the runs must reach every case, got %+v", seen)
 	}
 }

@@ -56,6 +56,11 @@ func TestBatching(t *testing.T) {
 		c.accept().acknowledge()
 		c.accept().acknowledge().matchRequest("records {key: '' timestamp_ms: 5 headers {name: 'h' value: 'a'}}")
 	})
+	cfg := naru.Config{Addresses: []string{"10.0.0.1:9192"}, Compression: "zstd"}
+	scriptWith(t, "asks for compression", cfg, func(t *testing.T, c *cluster) {
+		c.produce("a")
+		c.accept().acknowledge().matchRequest("compression: COMPRESSION_ZSTD records {value: 'a'}")
+	})
 	script(t, "batches in order behind the request in flight", func(t *testing.T, c *cluster) {
 		c.produce("a")
 		c.produce("b")
@@ -144,9 +149,10 @@ func TestPipelining(t *testing.T) {
 		s.acknowledge()
 	}
 	script(t, "keeps 16 full batches in flight on one stream", func(t *testing.T, c *cluster) {
-		for range 17 {
+		for range 18 {
 			c.produce(large)
 		}
+		c.accept().acknowledge()
 		first := c.accept()
 		for range 15 {
 			equal(t, c.accept().ServerStream == first.ServerStream, true)
@@ -193,6 +199,13 @@ func TestPipelining(t *testing.T) {
 		c.accept().acknowledge().matchRequest("records {value: 'b'}")
 		unstarted.matchRequest("records {value: 'b'}")
 		equal(t, *behind, result{Metadata: naru.Metadata{Offset: 7}})
+	})
+	script(t, "keeps its stream between writes that are close", func(t *testing.T, c *cluster) {
+		c.produce("a")
+		first := c.accept().acknowledge()
+		time.Sleep(99 * time.Millisecond)
+		c.produce("b")
+		equal(t, c.accept().acknowledge().ServerStream == first.ServerStream, true)
 	})
 	script(t, "does not wait for the end of an idle stream", func(t *testing.T, c *cluster) {
 		c.produce("a")

@@ -14,20 +14,23 @@ import (
 
 const (
 	maxInFlight = 16
+	// No further request is sent while this much is in flight, which is all that a broker reads ahead.
+	maxInFlightBytes = 8 << 20
+	// The same until the sizer has learned the right size, so that few requests are too small.
+	initialInFlightBytes = maxBatchBytes * 3 / 2
 	// The least time between a request and a following one that is not full.
 	partialInterval = 5 * time.Millisecond
-	// A broker limits its streams, so one without requests in flight is half-closed after some round
-	// trips, and at the latest after this time.
-	maxIdleTime    = 100 * time.Millisecond
-	idleRoundTrips = 10
+	// A broker limits its streams, so one without requests in flight is half-closed after this time.
+	maxIdleTime = 100 * time.Millisecond
 )
 
 // A writer sends the batches of one topic, with several requests in flight on one stream.
 //
-// The broker runs the requests of a stream in order, and starts none of a partition after a failure.
-// After any failure, the writer ends the stream, and sends the requests that have not succeeded
-// again, in order and with their idempotency keys. Each partition thus stores its records once, in
-// order. The parts of a rejected batch go one at a time, and before the later batches.
+// The broker writes each partition in request order, and not at all after it has failed, but later
+// requests may still write the other partitions. After any failure, the writer ends the stream, and
+// sends the requests that have not fully succeeded again, in order and with their idempotency keys.
+// Each partition thus stores its records once, in order. The parts of a rejected batch go one at a
+// time, and before the later batches.
 //
 // All fields belong to the goroutine of run.
 type writer struct {
@@ -38,6 +41,7 @@ type writer struct {
 	batches  []*batch // taken from the queue; their callbacks have not run
 	inFlight []*request
 	lastSent time.Time
+	sizer    sizer
 	missing  []*request // those for which the current stream has reported that the partition is missing
 	// From a failure until the next success, one request is in flight. The others would most likely
 	// be sent in vain, up to 8 MiB for each retry.
@@ -92,7 +96,7 @@ func (w *writer) serve(a *attempt) error {
 			// A proxy may withhold the status of a failed stream until the client's next frame.
 			idleTimeout := idleInterval
 			if len(w.inFlight) == 0 {
-				idleTimeout = min(idleRoundTrips*time.Duration(a.conn.minRoundTrip.Load()), maxIdleTime)
+				idleTimeout = maxIdleTime
 			}
 			left := idleTimeout - min(time.Since(lastActive), time.Since(w.lastSent))
 			if isOpen = left > 0; isOpen {
@@ -126,7 +130,7 @@ func (w *writer) serve(a *attempt) error {
 
 // sendAll sends the requests that are due, and returns the time after which more may be.
 func (w *writer) sendAll(a *attempt, send func(*narupb.ProduceRequest) error) time.Duration {
-	for len(w.inFlight) == 0 || !w.isRecovering && len(w.inFlight) < maxInFlight {
+	for w.hasRoom() {
 		r, isBlocked := w.nextTaken()
 		if isBlocked {
 			break
@@ -146,10 +150,29 @@ func (w *writer) sendAll(a *attempt, send func(*narupb.ProduceRequest) error) ti
 		}
 		w.lastSent = time.Now()
 		r.sentAt, w.inFlight = w.lastSent, append(w.inFlight, r)
-		r.attempts++
-		send(r.toProto(w.topic))
+		r.attempts, r.bytesInFlight = r.attempts+1, w.bytesInFlight()
+		send(r.toProto(w.topic, w.client.compression))
 	}
 	return idleInterval
+}
+
+// hasRoom reports whether another request may be in flight.
+func (w *writer) hasRoom() bool {
+	if len(w.inFlight) == 0 {
+		return true
+	}
+	limit := maxInFlightBytes
+	if w.sizer.bytes == 0 && !w.inFlight[0].isExplicit {
+		limit = initialInFlightBytes
+	}
+	return !w.isRecovering && len(w.inFlight) < maxInFlight && w.bytesInFlight() < limit
+}
+
+func (w *writer) bytesInFlight() (size int) {
+	for _, r := range w.inFlight {
+		size += r.batch.size
+	}
+	return size
 }
 
 // nextTaken returns the first request that is to be sent among the taken batches, if any.
@@ -188,7 +211,9 @@ func (w *writer) take(flush bool) (b *batch, hasMore bool) {
 	if w.isRetired {
 		return nil, false
 	}
-	if b, hasMore = w.client.buffer.take(w.queue, flush); b != nil {
+	taken, hasMore := w.client.buffer.take(w.queue, flush, w.sizer.bytes)
+	if len(taken) > 0 {
+		b = mergeBatches(taken)
 		b.seal()
 		w.batches = append(w.batches, b)
 	}
@@ -226,6 +251,7 @@ func (w *writer) apply(a *attempt, response *narupb.ProduceResponse) error {
 		a.failures.Store(0)
 		w.isRecovering = false
 	}
+	w.sizer.observe(r, response, time.Since(r.sentAt))
 	err := r.apply(w.topic, response)
 	if missing := r.entries[0].err; missing != nil && r.isExplicit && isMissingPartition(missing) {
 		w.missing = append(w.missing, r)

@@ -112,7 +112,11 @@ func writeAtADistance(client *naru.Client) {
 }
 
 func runNaru() {
-	client := must(naru.NewClient(naru.Config{Addresses: addresses}))
+	config := naru.Config{Addresses: addresses}
+	if compression != "none" {
+		config.Compression = compression
+	}
+	client := must(naru.NewClient(config))
 	defer client.Close()
 	var r reader
 	handle := func(_ context.Context, record naru.Record) error {
