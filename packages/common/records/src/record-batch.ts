@@ -43,26 +43,42 @@ export interface BatchOptions {
  * validated.
  */
 export function encodeBatch(records: readonly Record[], options: BatchOptions = {}): Buffer {
-  const compression = options.compression ?? 'none'
   const baseTimestamp = records[0]?.timestamp ?? -1n
   let maxTimestamp = baseTimestamp
   for (const { timestamp } of records) if (timestamp > maxTimestamp) maxTimestamp = timestamp
+  const { bytes: totalBytes, sizes } = sizeRecords(records, baseTimestamp)
+  const summary = { baseTimestamp, maxTimestamp, recordCount: records.length, totalBytes }
+  return batchOf(summary, options, (target, from) =>
+    writeRecords(target, from, records, { sizes, baseTimestamp }),
+  )
+}
+
+type RecordsSummary = Pick<BatchHeader, 'baseTimestamp' | 'maxTimestamp' | 'recordCount'> & {
+  readonly totalBytes: number
+}
+
+/** A batch of the records that `write` encodes. */
+export function batchOf(
+  { baseTimestamp, maxTimestamp, recordCount, totalBytes }: RecordsSummary,
+  options: BatchOptions,
+  write: (target: Buffer, from: number) => void,
+): Buffer {
+  const compression = options.compression ?? 'none'
   const transactional = options.isTransactional === true ? attributeBits.transactional : 0
   const fields = {
     baseOffset: options.baseOffset ?? 0n,
     leaderEpoch: options.leaderEpoch ?? -1,
     attributes: compressionTypes.indexOf(compression) | transactional,
-    lastOffsetDelta: records.length - 1,
+    lastOffsetDelta: recordCount - 1,
     baseTimestamp,
     maxTimestamp,
     producerId: options.producerId ?? noProducerId,
     producerEpoch: options.producerEpoch ?? -1,
     baseSequence: options.baseSequence ?? noSequence,
-    recordCount: records.length,
+    recordCount,
   }
-  const { bytes, sizes } = sizeRecords(records, baseTimestamp)
-  const batch = Buffer.allocUnsafe(batchHeaderBytes + bytes)
-  writeRecords(batch, batchHeaderBytes, records, { sizes, baseTimestamp })
+  const batch = Buffer.allocUnsafe(batchHeaderBytes + totalBytes)
+  write(batch, batchHeaderBytes)
   if (compression === 'none') return completeBatch(batch, fields)
   return assembleBatch(fields, [compress(compression, batch.subarray(batchHeaderBytes))])
 }

@@ -8,11 +8,8 @@ import type { Record, RecordHeader } from './record.ts'
 /** Deltas up to this magnitude are encoded without bigint arithmetic. */
 const maxSmallDelta = 0x3fffffff
 
-/** The output buffer and write position. */
-interface Target {
-  readonly bytes: Buffer
-  position: number
-}
+/** Up to this size, a loop copies faster than a call into Node. */
+const maxLoopBytes = 24
 
 export interface SizedRecords {
   /** Total size, including the length prefixes. */
@@ -24,8 +21,16 @@ export interface SizedRecords {
 export function sizeRecords(records: readonly Record[], baseTimestamp: bigint): SizedRecords {
   const sizes: number[] = []
   let bytes = 0
-  for (const record of records) {
-    const size = sizeOf(record, sizes.length, record.timestamp - baseTimestamp)
+  for (const { key, value, headers, timestamp } of records) {
+    const keyLength = key === null ? -1 : key.length
+    const valueLength = value === null ? -1 : value.length
+    const size = recordSize(
+      sizes.length,
+      timestamp - baseTimestamp,
+      keyLength,
+      valueLength,
+      headers,
+    )
     sizes.push(size)
     bytes += varintSize(size) + size
   }
@@ -39,36 +44,107 @@ export function writeRecords(
   records: readonly Record[],
   { sizes, baseTimestamp }: { readonly sizes: readonly number[]; readonly baseTimestamp: bigint },
 ): void {
-  const output: Target = { bytes, position: from }
+  const writer = new RecordWriter(bytes, from)
   for (let index = 0; index < records.length; index++) {
     const { key, value, headers, timestamp } = records[index] as Record
-    writeVarint(output, sizes[index] as number)
-    // Record attributes are unused.
-    bytes[output.position++] = 0
-    writeVarlong(output, timestamp - baseTimestamp)
-    writeVarint(output, index)
-    writeNullable(output, key)
-    writeNullable(output, value)
-    writeVarint(output, headers.length)
-    for (const header of headers) {
-      const name = nameOf(header)
-      if (typeof name === 'string') {
-        writeVarint(output, Buffer.byteLength(name))
-        output.position += bytes.write(name, output.position)
-      } else writeNullable(output, name)
-      writeNullable(output, header.value)
-    }
+    writer.begin(sizes[index] as number, index, timestamp - baseTimestamp)
+    writer.nullable(key)
+    writer.nullable(value)
+    writer.headers(headers)
   }
 }
 
-function sizeOf({ key, value, headers }: Record, index: number, timestampDelta: bigint): number {
-  let size = 1 + varlongSize(timestampDelta) + varintSize(index)
-  size += nullableSize(key) + nullableSize(value) + varintSize(headers.length)
-  for (const header of headers) {
-    const nameBytes = Buffer.byteLength(nameOf(header))
-    size += varintSize(nameBytes) + nameBytes + nullableSize(header.value)
-  }
+/** Excludes the length prefix. A null key or value has the length -1. */
+export function recordSize(
+  offsetDelta: number,
+  timestampDelta: bigint,
+  keyLength: number,
+  valueLength: number,
+  headers: readonly RecordHeader[],
+): number {
+  let size = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta)
+  size += fieldSize(keyLength) + fieldSize(valueLength) + varintSize(headers.length)
+  for (const header of headers)
+    size += fieldSize(Buffer.byteLength(nameOf(header))) + fieldSize(header.value?.length ?? -1)
   return size
+}
+
+/** Writes each record as `begin`, its key, its value and `headers`. */
+export class RecordWriter {
+  readonly #bytes: Buffer
+  #position: number
+
+  constructor(bytes: Buffer, position: number) {
+    this.#bytes = bytes
+    this.#position = position
+  }
+
+  begin(size: number, offsetDelta: number, timestampDelta: bigint): void {
+    this.#varint(size)
+    // Record attributes are unused.
+    this.#bytes[this.#position++] = 0
+    this.#varlong(timestampDelta)
+    this.#varint(offsetDelta)
+  }
+
+  nullable(value: Buffer | null): void {
+    this.#varint(value === null ? -1 : value.length)
+    if (value === null) return
+    this.#bytes.set(value, this.#position)
+    this.#position += value.length
+  }
+
+  /** Like `nullable` for a part of `source`. A `start` of -1 stands for null. */
+  range(source: Buffer, start: number, end: number): void {
+    this.#varint(start < 0 ? -1 : end - start)
+    this.#position = copyRange(source, start, end, this.#bytes, this.#position)
+  }
+
+  headers(headers: readonly RecordHeader[]): void {
+    this.#varint(headers.length)
+    for (const header of headers) {
+      const name = nameOf(header)
+      if (typeof name === 'string') {
+        this.#varint(Buffer.byteLength(name))
+        this.#position += this.#bytes.write(name, this.#position)
+      } else this.nullable(name)
+      this.nullable(header.value)
+    }
+  }
+
+  #varint(value: number): void {
+    const bytes = this.#bytes
+    let position = this.#position
+    let rest = zigzag(value)
+    for (; rest > 0x7f; rest >>>= 7) bytes[position++] = (rest & 0x7f) | 0x80
+    bytes[position++] = rest
+    this.#position = position
+  }
+
+  #varlong(value: bigint): void {
+    const number = numberOf(value)
+    if (Math.abs(number) <= maxSmallDelta) {
+      this.#varint(number)
+      return
+    }
+    let rest = zigzag64(value)
+    for (; rest > 0x7fn; rest >>= 7n) this.#bytes[this.#position++] = Number(rest & 0x7fn) | 0x80
+    this.#bytes[this.#position++] = Number(rest)
+  }
+}
+
+/** Returns the position in `target` after the copy. */
+export function copyRange(
+  source: Buffer,
+  start: number,
+  end: number,
+  target: Buffer,
+  from: number,
+): number {
+  if (end - start > maxLoopBytes) return from + source.copy(target, from, start, end)
+  let position = from
+  for (let index = start; index < end; index++) target[position++] = source[index] as number
+  return position
 }
 
 /** A header that was renamed with a spread still has the `rawKey` of its old name. */
@@ -76,7 +152,7 @@ function nameOf({ key, rawKey }: RecordHeader): string | Buffer {
   return rawKey !== undefined && Buffer.isBuffer(rawKey) && rawKey.toString() === key ? rawKey : key
 }
 
-function varintSize(value: number): number {
+export function varintSize(value: number): number {
   return unsignedVarintSize(zigzag(value))
 }
 
@@ -93,30 +169,6 @@ function varlongSize(value: bigint): number {
   return size
 }
 
-function nullableSize(value: Buffer | null): number {
-  return value === null ? 1 : varintSize(value.length) + value.length
-}
-
-function writeVarint(output: Target, value: number): void {
-  let rest = zigzag(value)
-  for (; rest > 0x7f; rest >>>= 7) output.bytes[output.position++] = (rest & 0x7f) | 0x80
-  output.bytes[output.position++] = rest
-}
-
-function writeVarlong(output: Target, value: bigint): void {
-  const number = numberOf(value)
-  if (Math.abs(number) <= maxSmallDelta) {
-    writeVarint(output, number)
-    return
-  }
-  let rest = zigzag64(value)
-  for (; rest > 0x7fn; rest >>= 7n) output.bytes[output.position++] = Number(rest & 0x7fn) | 0x80
-  output.bytes[output.position++] = Number(rest)
-}
-
-function writeNullable(output: Target, value: Buffer | null): void {
-  writeVarint(output, value === null ? -1 : value.length)
-  if (value === null) return
-  output.bytes.set(value, output.position)
-  output.position += value.length
+function fieldSize(length: number): number {
+  return length < 0 ? 1 : varintSize(length) + length
 }

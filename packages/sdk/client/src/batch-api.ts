@@ -11,6 +11,7 @@ import { HistoryGuard } from './history/history-guard.ts'
 import { logsOf } from './history/logs.ts'
 import type { TopicPartition } from './partition-views.ts'
 import { writeBatch, writeMirrored } from './producer/index.ts'
+import type { ProduceRequests } from './producer/produce-requests.ts'
 import { isSilent } from './silent-broker.ts'
 import type { TopicView } from './topic-view.ts'
 
@@ -79,13 +80,15 @@ export class BatchApi {
   /**
    * Writes one encoded batch, and resolves with the offset of its first record. A retry can
    * duplicate a batch that has no producer id, and concurrent calls are not ordered. On failure,
-   * the error's `outcome` tells whether the batch may have been stored.
+   * the error's `outcome` tells whether the batch may have been stored. Batches for different
+   * partitions share requests if they have the same `requests`.
    */
   writeBatch(
     target: TopicPartition,
     batch: { readonly records: Buffer; readonly acks?: Acks },
+    requests?: ProduceRequests,
   ): Promise<bigint> {
-    return writeBatch(this.#cluster, target, batch)
+    return writeBatch(this.#cluster, target, batch, { requests })
   }
 
   /**

@@ -5,9 +5,11 @@ import {
   type BatchOptions,
   batchHeaderBytes,
   encodeBatch,
+  encodeRanges,
   type Record,
   readBatchHeader,
   recompressBatch,
+  type SelectedRanges,
   withCompression,
 } from '@naru/records'
 
@@ -22,11 +24,13 @@ const compressions = new SerialQueue()
  * off the event loop, because gzip is by far the slowest codec.
  */
 export async function buildBatch(
-  records: readonly Record[],
+  records: readonly Record[] | SelectedRanges,
   options: BatchOptions,
 ): Promise<Buffer> {
-  if (options.compression !== 'gzip') return encodeBatch(records, options)
-  const plain = encodeBatch(records, { ...options, compression: 'none' })
+  const encode = (how: BatchOptions) =>
+    'indexes' in records ? encodeRanges(records, how) : encodeBatch(records, how)
+  if (options.compression !== 'gzip') return encode(options)
+  const plain = encode({ ...options, compression: 'none' })
   if (plain.length <= maxInlineBytes) return recompressBatch(plain, 'gzip')
   // Each chunk of output is another trip to the thread pool.
   const chunking = { chunkSize: plain.length >>> 1 }

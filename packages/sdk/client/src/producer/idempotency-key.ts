@@ -7,20 +7,26 @@
  */
 import { createHash } from 'node:crypto'
 import { isError, kafkaErrors } from '@naru/model'
-import { type CompressionType, identityOfKey, type Record } from '@naru/records'
+import {
+  type CompressionType,
+  identityOfKey,
+  type Record,
+  type SelectedRanges,
+} from '@naru/records'
 import { batchApi } from '../batch-api-key.ts'
 import type { Client } from '../client.ts'
 import type { Acks } from '../encoded-batch.ts'
 import { NaruError } from '../errors.ts'
 import type { TopicPartition } from '../partition-views.ts'
 import { buildBatch } from './build-batch.ts'
+import type { ProduceRequests } from './produce-requests.ts'
 
 /** The separator never occurs in UTF-8, so no key can imitate one of another scope. */
 const separator = Buffer.of(0xff)
 const trailingByte = Buffer.of(0)
 
 export interface KeyedBatch {
-  readonly records: readonly Record[]
+  readonly records: readonly Record[] | SelectedRanges
   /** A 31-bit checksum of the payload, which becomes the sequence number. */
   readonly fingerprint: number
   /**
@@ -35,6 +41,8 @@ export interface KeyedBatch {
   readonly isProbe?: boolean
   readonly compression?: CompressionType
   readonly acks?: Acks
+  /** Lets the batches of one key share a request to each leader. */
+  readonly requests?: ProduceRequests | undefined
 }
 
 /** Writes one batch per partition. Use it only with Naru, which expires such ids after minutes. */
@@ -61,7 +69,7 @@ export class IdempotencyKey {
     const built = await buildBatch(batch.records, { compression, ...producer, baseSequence })
     const records = batch.isProbe ? Buffer.concat([built, trailingByte]) : built
     try {
-      return await client[batchApi].writeBatch(target, { records, acks })
+      return await client[batchApi].writeBatch(target, { records, acks }, batch.requests)
     } catch (error) {
       if (NaruError.is(error) && isError(error.kafka, kafkaErrors.OUT_OF_ORDER_SEQUENCE_NUMBER))
         return undefined

@@ -4,11 +4,11 @@ import { invalidValue } from '../validation.ts'
 /**
  * MurmurHash2 as in Kafka's Java client, so that all clients choose the same partition for a key.
  */
-export function murmur2(bytes: Uint8Array): number {
+export function murmur2(bytes: Uint8Array, start = 0, end = bytes.length): number {
   const m = 0x5bd1e995
-  let h = 0x9747b28c ^ bytes.length
-  let index = 0
-  for (; index + 4 <= bytes.length; index += 4) {
+  let h = 0x9747b28c ^ (end - start)
+  let index = start
+  for (; index + 4 <= end; index += 4) {
     let k =
       (bytes[index] as number) |
       ((bytes[index + 1] as number) << 8) |
@@ -18,7 +18,7 @@ export function murmur2(bytes: Uint8Array): number {
     k ^= k >>> 24
     h = Math.imul(h, m) ^ Math.imul(k, m)
   }
-  const remaining = bytes.length - index
+  const remaining = end - index
   if (remaining >= 3) h ^= (bytes[index + 2] as number) << 16
   if (remaining >= 2) h ^= (bytes[index + 1] as number) << 8
   if (remaining >= 1) h = Math.imul(h ^ (bytes[index] as number), m)
@@ -36,7 +36,17 @@ export function partitionForKey(key: Uint8Array, partitions: number): number {
     throw invalidValue('key', 'a Buffer or a Uint8Array', typeof key)
   if (!Number.isInteger(partitions) || partitions < 1)
     throw invalidValue('partitions', 'an integer >= 1', partitions)
-  return (murmur2(key) & 0x7fffffff) % partitions
+  return partitionForRange(key, 0, key.length, partitions)
+}
+
+/** Like `partitionForKey`, for a key that is a part of `bytes`. Checks nothing. */
+export function partitionForRange(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  partitions: number,
+): number {
+  return (murmur2(bytes, start, end) & 0x7fffffff) % partitions
 }
 
 /**

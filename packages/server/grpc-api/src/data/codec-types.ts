@@ -4,14 +4,14 @@
  */
 import type * as v1 from '@naru/proto/v1'
 import type { RecordFields } from './encoded-records.ts'
-import type { ProducerRecord } from './record-kind.ts'
+import type { ProducedRecords } from './produced-records.ts'
 import type { WriteMessage } from './write-options.ts'
 
 /** Replaces the types of some fields of a generated message. */
 type With<Message, Fields> = {
   [Name in keyof Message]: Name extends keyof Fields ? Fields[Name] : Message[Name]
 }
-type WithProducerRecords = { records: readonly ProducerRecord[] }
+type WithProducerRecords = { records: ProducedRecords }
 /** A response whose records are encoded already. */
 type WithEncodedRecords<Message> = Omit<Message, keyof RecordFields> & RecordFields
 
@@ -22,10 +22,10 @@ export type ProduceRequest = With<v1.ProduceRequest, WithProducerRecords & Write
    */
   readonly fingerprint: number
 }
-export type RecordMetadata = With<v1.RecordMetadata, { offset: bigint }>
 export type ProduceError = v1.ProduceError
 export type RecordError = v1.RecordError
-export type ProduceResponse = With<v1.ProduceResponse, { records: readonly RecordMetadata[] }>
+/** `records` is the result of `encodeLocations`. */
+export type ProduceResponse = With<v1.ProduceResponse, { records: Buffer }>
 
 export type FetchResponse = With<
   WithEncodedRecords<v1.FetchResponse>,

@@ -8,11 +8,11 @@
  */
 import type { Clock } from '@naru/base'
 import { type Client, NaruError, type TopicPartition } from '@naru/client'
-import { IdempotencyKey } from '@naru/client/internal'
+import { IdempotencyKey, type KeyedBatch } from '@naru/client/internal'
 import { isError, kafkaErrors } from '@naru/model'
 import { keyRetentionMs } from '@naru/partition'
 import { anonymous, type Principal } from '@naru/pipeline'
-import type { Record } from '@naru/records'
+import type { SelectedRanges } from '@naru/records'
 import type { ProduceRequest } from './codec-types.ts'
 import type { WriteOptions } from './write-options.ts'
 
@@ -63,15 +63,15 @@ export class KeyedWrite {
   async write(
     client: Client,
     target: TopicPartition,
-    records: readonly Record[],
-    options: WriteOptions & Partitioning & { readonly isProbe?: boolean },
+    records: SelectedRanges,
+    options: WriteOptions & Partitioning & Pick<KeyedBatch, 'isProbe' | 'requests'>,
   ): Promise<bigint> {
-    const { compression, acks, partitionCount, isConditional, isProbe = false } = options
+    const { compression, acks, partitionCount, isConditional, isProbe = false, requests } = options
     // With another partition count, the same request sends other records to this partition. The
     // leader must not take them for a duplicate, so the count is part of the fingerprint.
     const fingerprint = this.#fingerprint ^ partitionCount
     const expectedPartitions = isConditional && partitionCount <= maxEpoch ? partitionCount : 0
-    const batch = { records, fingerprint, expectedPartitions, isProbe, compression, acks }
+    const batch = { records, fingerprint, expectedPartitions, isProbe, compression, acks, requests }
     const baseOffset = await this.#producer.write(client, target, batch).catch((error: unknown) => {
       const isOutdated =
         NaruError.is(error) && isError(error.kafka, kafkaErrors.INVALID_PRODUCER_EPOCH)

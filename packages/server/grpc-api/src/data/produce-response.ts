@@ -2,22 +2,15 @@
 import { NaruError } from '@naru/client'
 import { isError, type KafkaError, kafkaErrors } from '@naru/model'
 import { toKafkaError } from '../calls/client-error.ts'
-import type { ProduceError, ProduceResponse, RecordMetadata } from './codec-types.ts'
+import type { ProduceError, ProduceResponse } from './codec-types.ts'
+import { encodeLocations } from './record-locations.ts'
 import type { BatchResult } from './topic-write.ts'
 
 export function responseOf(results: readonly BatchResult[]): ProduceResponse {
-  const records = new Array<RecordMetadata>(recordCountOf(results))
-  const errors: ProduceError[] = []
-  for (const { partition, indexes, outcome } of results) {
-    if (typeof outcome === 'bigint') {
-      let offset = outcome
-      for (const index of indexes) records[index] = { partition, offset: offset++ }
-    } else {
-      for (const index of indexes) records[index] = { partition, offset: -1n }
-      errors.push(errorOf(partition, outcome))
-    }
-  }
-  return { records, errors }
+  const errors = results.flatMap(({ partition, outcome }) =>
+    typeof outcome === 'bigint' ? [] : errorOf(partition, outcome),
+  )
+  return { records: encodeLocations(results, recordCountOf(results)), errors }
 }
 
 /** The error that ends the call, if any: the first that a retry could cure, or else the first. */

@@ -48,11 +48,11 @@ export async function produceStream(
     for await (const request of stream.frames) {
       const write = await prepareWrite(request, ports)
       if (isError(write)) return write
-      if (write.path !== path) await responses.drain()
-      path = write.path
       const bytes = requestOverheadBytes + writeBytesOf(request.records)
       await window.acquire(bytes)
       const lease = await reserveWrite(ports.memory, bytes, stream)
+      if (write.path !== path) await responses.drain()
+      path = write.path
       if (hasFailed) return void lease.release()
       const writing = write.run(inOrder).finally(() => lease.release())
       writing.catch(fail)

@@ -7,6 +7,7 @@ import { emptyImage } from '@naru/metadata'
 import { isError, kafkaErrors } from '@naru/model'
 import { readBatchHeader } from '@naru/records'
 import { beforeEach, expect, it } from 'vitest'
+import { receivedRequest, receivedResponse } from '../testing/produce-messages.ts'
 import { RecentKeys } from './idempotency.ts'
 import { produce } from './produce.ts'
 import { SharedProducers } from './shared-producers.ts'
@@ -58,7 +59,7 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
   const producers = new SharedProducers(client, {})
   const clock = new SimulatedClock()
   return produce(
-    { topic: 't', records, fingerprint: 0, isReplacement: false, ...options, ...overrides },
+    receivedRequest({ topic: 't', records, isReplacement: false, ...options, ...overrides }),
     {
       client,
       producers,
@@ -72,7 +73,7 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
 
 it('writes one batch per partition and returns offsets in request order', async () => {
   const response = await send(['a', undefined, 'b', 'a', 'c', undefined, 'b'])
-  const results = !isError(response) ? response.records : []
+  const results = !isError(response) ? receivedResponse(response).records : []
   for (const [partition, values] of written) {
     const offsets = values.map((value) => results[Number(value)])
     expect(offsets).toEqual(

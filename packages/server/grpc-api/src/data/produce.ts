@@ -15,7 +15,7 @@ export async function produce(
   ports: WritePorts,
 ): Promise<Result<ProduceResponse>> {
   const { records, partition, idempotencyKey } = request
-  const isPartitioned = partition === undefined && records.some(({ key }) => key !== null)
+  const isPartitioned = partition === undefined && records.hasKeys
   if (isPartitioned && records.length > maxPartitionedRecords) {
     const message = `A call that partitions by key must have at most ${maxPartitionedRecords} records, got ${records.length}`
     return invalidField('records', message)

@@ -14,8 +14,6 @@ import {
   int32,
   int32Kind,
   int64,
-  int64Size,
-  type Kind,
   type Message,
   optional,
   repeated,
@@ -23,12 +21,12 @@ import {
 } from '@naru/rpc'
 import type * as types from './codec-types.ts'
 import type { PackedRecords } from './packed-records.ts'
-import { recordKind } from './record-kind.ts'
+import { producedRecords } from './produced-records.ts'
 
 const produceRequest = decoder<Omit<types.ProduceRequest, 'fingerprint'>>({
   topic: text(1),
   partition: optional(2, int32Kind),
-  records: repeated(3, recordKind),
+  records: producedRecords(3),
   idempotencyKey: text(4),
   acks: int32(5),
   compression: int32(6),
@@ -44,23 +42,8 @@ const produceError = encoder<types.ProduceError>({
   partition: int32(6),
 })
 
-/** Written without the generic field table, because a response has one for each record. */
-const recordMetadata: Kind<types.RecordMetadata, unknown> = {
-  ...encoder<types.RecordMetadata>({ partition: int32(1), offset: int64(2) }),
-  // The length and the two tags take one byte each.
-  size: ({ partition, offset }) => 3 + int32Kind.size(partition) + int64Size(offset),
-  write(writer, { partition, offset }) {
-    const { position: end } = writer
-    writer.int64(offset)
-    writer.tag(2, int32Kind.wireType)
-    writer.int32(partition)
-    writer.tag(1, int32Kind.wireType)
-    writer.length(end)
-  },
-}
-
 const produceResponse = encoder<types.ProduceResponse>({
-  records: repeated(1, recordMetadata),
+  records: encoded(1),
   errors: repeated(2, produceError),
 })
 
@@ -149,7 +132,7 @@ const transactStart = decoder<types.TransactStart>({
 const topicWrite = decoder<types.TopicWrite>({
   topic: text(1),
   partition: optional(2, int32Kind),
-  records: repeated(3, recordKind),
+  records: producedRecords(3),
 })
 
 const transactStep = decoder<types.TransactStep>({

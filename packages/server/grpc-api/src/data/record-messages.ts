@@ -1,16 +1,23 @@
 /**
  * Copies stored records into `naru.v1.Record` messages, without creating an object for a record or
- * a header. A 64-bit integer is handled as two halves, because a bigint would cost more than the
- * rest of its record.
+ * a header.
  */
 import { isUtf8 } from 'node:buffer'
 import { ByteReader, DecodeError } from '@naru/base'
 import { type RecordRun, runColumns, runRowSize } from '@naru/records'
 import { varintSize } from '@naru/rpc'
-import { headerTags, tags } from './record-kind.ts'
+import { longSize, rangeSize, writeLong, writeRange, writeVarint } from './wire-bytes.ts'
 
-/** Up to this size, a loop copies faster than a call into Node. */
-const maxLoopBytes = 24
+/** Protobuf tags (field number and wire type), one byte each. */
+export const tags = {
+  offset: 1 << 3,
+  timestamp: 2 << 3,
+  key: 0x1a,
+  value: 0x22,
+  header: 0x2a,
+} as const
+export const headerTags = { name: 0x0a, value: 0x12 } as const
+
 /** Takes at most a few milliseconds. One record can have millions of headers. */
 const headersPerStep = 4_096
 const recordsPerStep = 16_384
@@ -182,52 +189,4 @@ function isValidText(bytes: Buffer, start: number, end: number): boolean {
   for (let index = start; index < end; index++)
     if ((bytes[index] as number) >= 0x80) return isUtf8(bytes.subarray(start, end))
   return true
-}
-
-/** Like the following sizes, includes the tag. */
-function longSize(low: number, high: number): number {
-  const bits = high === 0 ? 32 - Math.clz32(low | 1) : 64 - Math.clz32(high)
-  return 1 + (((bits + 6) / 7) | 0)
-}
-
-/** An absent field has size 0. */
-function rangeSize(start: number, end: number): number {
-  return start < 0 ? 0 : 1 + varintSize(end - start) + end - start
-}
-
-/** Like the following functions, returns the position after what it has written. */
-function writeRange(
-  target: Buffer,
-  from: number,
-  tag: number,
-  source: Buffer,
-  start: number,
-  end: number,
-): number {
-  if (start < 0) return from
-  target[from] = tag
-  let position = writeVarint(target, from + 1, end - start)
-  if (end - start > maxLoopBytes) return position + source.copy(target, position, start, end)
-  for (let index = start; index < end; index++) target[position++] = source[index] as number
-  return position
-}
-
-function writeLong(target: Buffer, from: number, tag: number, low: number, high: number): number {
-  target[from] = tag
-  let position = from + 1
-  let rest = low
-  for (let upper = high; upper !== 0; upper >>>= 7) {
-    target[position++] = rest | 0x80
-    rest = (rest >>> 7) | (upper << 25)
-  }
-  return writeVarint(target, position, rest)
-}
-
-/** `value` counts as unsigned. */
-function writeVarint(target: Buffer, from: number, value: number): number {
-  let position = from
-  let rest = value
-  for (; (rest & ~0x7f) !== 0; rest >>>= 7) target[position++] = rest | 0x80
-  target[position++] = rest
-  return position
 }

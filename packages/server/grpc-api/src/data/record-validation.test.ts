@@ -4,7 +4,7 @@ import { validateRecords } from './record-validation.ts'
 it('rejects a record that is delayed by more than 365 days', () => {
   const validate = (time: string) => {
     const headers = [{ key: 'naru.deliver.at.ms', value: Buffer.from(time) }]
-    return validateRecords([{ key: null, value: null, timestamp: 0n, headers }], 1_800_000_000_000)
+    return validateRecords({ timestamps: [0n], headers: [headers] }, 1_800_000_000_000)
   }
   expect(validate('1831536000000')).toBeUndefined()
   expect(validate('1831536000001')).toBe(
@@ -15,6 +15,6 @@ it('rejects a record that is delayed by more than 365 days', () => {
 
 it('rejects a delivery time in epoch seconds', () => {
   const headers = [{ key: 'naru.deliver.at.ms', value: Buffer.from('1800000060') }]
-  const records = [{ key: null, value: null, timestamp: 0n, headers }]
+  const records = { timestamps: [0n], headers: [headers] }
   expect(validateRecords(records, 1_800_000_000_000)).toContain('must be epoch milliseconds')
 })

@@ -1,4 +1,4 @@
-/** Helpers for produced records. */
+/** The checks of produced records that do not depend on their topic. */
 import {
   deliverAtHeader,
   expectedDeliveryTime,
@@ -6,39 +6,44 @@ import {
   maxDeliveryDelayMs,
   type RecordError,
 } from '@naru/model'
-import { maxRecordErrors, type Record } from '@naru/records'
-import type { ProducerRecord } from './record-kind.ts'
+import { maxRecordErrors, type RecordHeader, type RecordRanges } from '@naru/records'
 
 /** Bounds the text that is parsed. Any later digit is a fraction, or far beyond the limit. */
 const maxTimeLength = 32
 
+type Records = Pick<RecordRanges, 'headers' | 'timestamps'>
+
 /** Returns an error message if the records are invalid. */
-export function validateRecords(
-  records: readonly ProducerRecord[],
-  nowMs: number,
-): string | undefined {
-  if (records.length === 0) return 'records must not be empty'
-  return findInvalidRecords(records, nowMs)[0]?.message
+export function validateRecords(records: Records, nowMs: number): string | undefined {
+  if (records.timestamps.length === 0) return 'records must not be empty'
+  return findInvalidRecords(records, records.timestamps.keys(), nowMs)[0]?.message
 }
 
-/** The first `maxRecordErrors` records that no topic accepts through gRPC. */
+/** The first `maxRecordErrors` records that no topic accepts, with their positions in `indexes`. */
 export function findInvalidRecords(
-  records: readonly ProducerRecord[],
+  { headers, timestamps }: Records,
+  indexes: Iterable<number>,
   nowMs: number,
 ): RecordError[] {
   const errors: RecordError[] = []
-  for (let index = 0; index < records.length && errors.length < maxRecordErrors; index++) {
-    const message = validateRecord(records[index] as ProducerRecord, nowMs + maxDeliveryDelayMs)
-    if (message !== undefined) errors.push({ index, message })
+  const latestMs = nowMs + maxDeliveryDelayMs
+  let position = 0
+  for (const index of indexes) {
+    const message = validateRecord(timestamps[index], headers[index] ?? [], latestMs)
+    if (message !== undefined) errors.push({ index: position, message })
+    if (errors.length === maxRecordErrors) break
+    position++
   }
   return errors
 }
 
 function validateRecord(
-  { timestamp = 0n, headers }: ProducerRecord,
+  timestamp: bigint | undefined,
+  headers: readonly RecordHeader[],
   latestMs: number,
 ): string | undefined {
-  if (timestamp < 0n) return `Record timestamp must be >= 0, got ${timestamp}`
+  if (timestamp !== undefined && timestamp < 0n)
+    return `Record timestamp must be >= 0, got ${timestamp}`
   if (headers.length === 0) return undefined
   const header = headers.findLast(({ key }) => key === deliverAtHeader)
   const timeMs = Number(header?.value?.toString('latin1', 0, maxTimeLength))
@@ -47,19 +52,4 @@ function validateRecord(
   if (timeMs > 0 && !isDeliveryTime(timeMs))
     return `Header ${deliverAtHeader} must be ${expectedDeliveryTime}, got ${timeMs}`
   return undefined
-}
-
-/** Defaults missing timestamps to the current time. */
-export function withTimestamps(records: readonly ProducerRecord[], nowMs: number): Record[] {
-  const now = BigInt(nowMs)
-  return records.map(({ key, value, headers, timestamp = now }) => {
-    return { key, value, headers, timestamp }
-  })
-}
-
-/** The total size of the key, value and headers, in bytes. */
-export function sizeOf({ key, value, headers }: Omit<Record, 'timestamp'>): number {
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
-  return bytes
 }

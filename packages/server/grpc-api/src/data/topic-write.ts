@@ -26,10 +26,16 @@ import {
   partitionForKey,
   type TopicPartition,
 } from '@naru/client'
-import { brokerError, mapRecordErrors } from '@naru/client/internal'
+import {
+  brokerError,
+  mapRecordErrors,
+  ProduceRequests,
+  partitionForRange,
+} from '@naru/client/internal'
 import { formerPartitionCounts, type MetadataImage, tracksExpansions } from '@naru/metadata'
 import { isError, type KafkaError, kafkaErrors, type Result } from '@naru/model'
 import type { Principal } from '@naru/pipeline'
+import type { SelectedRanges } from '@naru/records'
 import { invalidField } from '../calls/rejection.ts'
 import type { ProduceRequest } from './codec-types.ts'
 import {
@@ -38,8 +44,7 @@ import {
   type Partitioning,
   type RecentKeys,
 } from './idempotency.ts'
-import type { ProducerRecord } from './record-kind.ts'
-import { findInvalidRecords, withTimestamps } from './record-validation.ts'
+import { findInvalidRecords } from './record-validation.ts'
 import type { SharedProducers } from './shared-producers.ts'
 import { parseWriteOptions, type WriteOptions } from './write-options.ts'
 
@@ -67,9 +72,14 @@ export interface BatchResult extends PartitionBatch {
 /** Runs the write of a keyed batch when its partition's earlier ones have succeeded. */
 export type Sequencer = (target: TopicPartition, write: () => Promise<bigint>) => Promise<bigint>
 
-type BatchWriter = (target: TopicPartition, records: ProducerRecord[]) => Promise<bigint>
+type BatchWriter = (
+  target: TopicPartition,
+  indexes: readonly number[],
+  requests: ProduceRequests | undefined,
+) => Promise<bigint>
 
 const maxKeyBytes = 128
+const emptyList = (): number[] => []
 
 /** Validates a request, and creates its topic if need be. Nothing is written if this fails. */
 export async function prepareWrite(
@@ -108,13 +118,21 @@ export class TopicWrite {
 
   /**
    * A token for the mechanism that keeps this write in order: a shared producer, or the stream's
-   * `Sequencer`. A stream may run writes concurrently only if their tokens are identical. A keyed
-   * write without an explicit partition has a token of its own, and so runs alone: if the topic
-   * grows, it may be divided again, and a later request must not reach the new partitions first.
+   * `Sequencer`. A stream may run writes concurrently only if their tokens are identical, and must
+   * not let the metadata change between this and `run`.
+   *
+   * A keyed write to a topic that has just grown has a token of its own, and so runs alone: it may
+   * be divided several times, and a later request must not reach the new partitions first. If the
+   * topic grows while a write is in flight, its retry may follow later writes into a partition. Those
+   * have other record keys, or they would have waited for it. Writes that name their partition
+   * could have the same keys, so they do not overlap with the others.
    */
   get path(): unknown {
     if (this.#keyed === undefined) return this.#ports.producers.with(this.#options)
-    return this.#request.partition === undefined ? this : 'sequencer'
+    const { topic, partition } = this.#request
+    if (partition !== undefined) return 'named partitions'
+    const { image, clock } = this.#ports
+    return formerPartitionCounts(image, topic, clock.now()).length > 0 ? this : 'chosen partitions'
   }
 
   async run(inOrder: Sequencer = (_, write) => write()): Promise<BatchResult[]> {
@@ -130,31 +148,34 @@ export class TopicWrite {
 
   async #divideAndWrite(inOrder: Sequencer): Promise<BatchResult[]> {
     const { producers, image, clock } = this.#ports
-    const { topic, partition } = this.#request
+    const { topic, partition, records } = this.#request
     const keyed = this.#keyed
     const partitionCount = image.topics.get(topic)?.partitions.length ?? this.#cachedCount
     const batches = this.#partition(partitionCount)
     if (keyed === undefined) {
       const producer = producers.with(this.#options)
-      return this.#writeAll(batches, (target, records) => {
-        requireValid(target, records, clock.now())
-        return producer.sendBatch(target, records)
+      return this.#writeAll(batches, (target, indexes) => {
+        requireValid(target, this.#select(indexes))
+        return producer.sendBatch(
+          target,
+          indexes.map((index) => records.at(index)),
+        )
       })
     }
+    const writeInOrder = (write: BatchWriter) =>
+      this.#writeAll(batches, (target, ...rest) => inOrder(target, () => write(target, ...rest)))
     if (partition !== undefined) {
       const write = this.#request.isReplacement
         ? this.#replacerOf(keyed, partitionCount)
         : this.#writerOf(keyed, { partitionCount: 0, isConditional: false })
-      return this.#writeAll(batches, (target, records) =>
-        inOrder(target, () => write(target, records)),
-      )
+      return writeInOrder(write)
     }
     for (const formerCount of formerPartitionCounts(image, topic, clock.now())) {
       const results = await this.#resume(keyed, formerCount)
       if (results !== undefined) return results
     }
     const isConditional = tracksExpansions(image)
-    return this.#writeAll(batches, this.#writerOf(keyed, { partitionCount, isConditional }))
+    return writeInOrder(this.#writerOf(keyed, { partitionCount, isConditional }))
   }
 
   /**
@@ -184,13 +205,14 @@ export class TopicWrite {
 
   /** Like a conditional writer, but also asks the leader about a batch that this broker rejects. */
   #resumerOf(keyed: KeyedWrite, partitionCount: number): BatchWriter {
-    const { client, clock } = this.#ports
-    return async (target, records) => {
-      const invalid = rejectionOf(target, records, clock.now())
+    const { client } = this.#ports
+    return async (target, indexes, requests) => {
+      const records = this.#select(indexes)
+      const invalid = rejectionOf(target, records)
       const isProbe = invalid !== undefined
-      const options = { ...this.#options, partitionCount, isConditional: true, isProbe }
+      const options = { ...this.#options, partitionCount, isConditional: true, isProbe, requests }
       try {
-        return await keyed.write(client, target, withTimestamps(records, clock.now()), options)
+        return await keyed.write(client, target, records, options)
       } catch (error) {
         const isUnanswered = NaruError.is(error) && isError(error.kafka, kafkaErrors.INVALID_RECORD)
         throw isProbe && isUnanswered ? invalid : error
@@ -199,11 +221,12 @@ export class TopicWrite {
   }
 
   #writerOf(keyed: KeyedWrite, partitioning: Partitioning): BatchWriter {
-    const { client, clock } = this.#ports
+    const { client } = this.#ports
     const options = { ...this.#options, ...partitioning }
-    return async (target, records) => {
-      requireValid(target, records, clock.now())
-      return await keyed.write(client, target, withTimestamps(records, clock.now()), options)
+    return async (target, indexes, requests) => {
+      const records = this.#select(indexes)
+      requireValid(target, records)
+      return await keyed.write(client, target, records, { ...options, requests })
     }
   }
 
@@ -224,25 +247,36 @@ export class TopicWrite {
   /** Deterministic for a request with an idempotency key, so that its retries are recognized. */
   #partition(count: number): PartitionBatch[] {
     const { records, partition: explicit, idempotencyKey } = this.#request
-    const all = records.map((_, index) => index)
-    if (explicit !== undefined) return [{ partition: explicit, indexes: all }]
+    if (explicit !== undefined)
+      return [{ partition: explicit, indexes: records.timestamps.map((_, index) => index) }]
     const keyless =
       idempotencyKey === ''
         ? this.#ports.producers.nextRoundRobin() % count
         : partitionForKey(Buffer.from(idempotencyKey), count)
-    const groups = Map.groupBy(all, (index) => {
-      const { key } = records[index] as ProducerRecord
-      return key === null ? keyless : partitionForKey(key, count)
-    })
+    const { bytes, ranges, length } = records
+    const groups = new Map<number, number[]>()
+    for (let index = 0; index < length; index++) {
+      const start = ranges[4 * index] as number
+      const end = ranges[4 * index + 1] as number
+      const partition = start < 0 ? keyless : partitionForRange(bytes, start, end, count)
+      groups.getOrInsertComputed(partition, emptyList).push(index)
+    }
     return [...groups].map(([partition, indexes]) => ({ partition, indexes }))
   }
 
+  /** Records without a timestamp get the current time. */
+  #select(indexes: readonly number[]): SelectedRanges {
+    const defaultTimestamp = BigInt(this.#ports.clock.now())
+    return { source: this.#request.records, indexes, defaultTimestamp }
+  }
+
   #writeAll(batches: readonly PartitionBatch[], write: BatchWriter): Promise<BatchResult[]> {
-    const { topic, records } = this.#request
+    const { topic } = this.#request
+    // A response waits for all of its batches, so those of other writes are not added to a request.
+    const requests = batches.length > 1 ? new ProduceRequests(this.#ports.clock) : undefined
     const results = batches.map(async ({ partition, indexes }) => {
-      const batch = indexes.map((index) => records[index] as ProducerRecord)
       try {
-        return { partition, indexes, outcome: await write({ topic, partition }, batch) }
+        return { partition, indexes, outcome: await write({ topic, partition }, indexes, requests) }
       } catch (cause) {
         const error = mapRecordErrors(cause, (index) => indexes[index])
         if (!NaruError.is(error)) throw error
@@ -256,17 +290,16 @@ export class TopicWrite {
 /** Rejects a batch as a leader does, so that the caller can send it again without those records. */
 function rejectionOf(
   target: TopicPartition,
-  batch: ProducerRecord[],
-  nowMs: number,
+  { source, indexes, defaultTimestamp: now }: SelectedRanges,
 ): NaruError | undefined {
-  const records = findInvalidRecords(batch, nowMs)
+  const records = findInvalidRecords(source, indexes, Number(now))
   if (records[0] === undefined) return undefined
   const error = kafkaErrors.INVALID_RECORD.withMessage(records[0].message).withDetails({ records })
   return brokerError(error, `write to ${formatPartition(target)}`)
 }
 
-function requireValid(target: TopicPartition, batch: ProducerRecord[], nowMs: number): void {
-  const rejection = rejectionOf(target, batch, nowMs)
+function requireValid(target: TopicPartition, batch: SelectedRanges): void {
+  const rejection = rejectionOf(target, batch)
   if (rejection !== undefined) throw rejection
 }
 

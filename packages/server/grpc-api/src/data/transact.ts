@@ -95,7 +95,11 @@ async function write(
   const offsetsSent = offsets.length > 0 ? transaction.sendOffsets(offsets, group) : undefined
   const recordsSent = transaction.sendAll(
     writes.flatMap(({ topic, partition, records }) =>
-      records.map((record) => ({ ...record, topic, partition })),
+      Array.from({ length: records.length }, (_, index) => ({
+        ...records.at(index),
+        topic,
+        partition,
+      })),
     ),
   )
   // The memory is in use until both have settled. Rejected offsets also fail the unsent records.

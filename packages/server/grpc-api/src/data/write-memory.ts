@@ -1,17 +1,13 @@
 import type { MemoryLease, MemoryPool } from '@naru/base'
 import { NaruError } from '@naru/client'
 import type { CallContext } from '../calls/unary-call.ts'
-import type { ProducerRecord } from './record-kind.ts'
-import { sizeOf } from './record-validation.ts'
+import type { ProducedRecords } from './produced-records.ts'
 
 /** Counted for each record besides its content. */
 const recordOverheadBytes = 64
 
-export function writeBytesOf(records: readonly ProducerRecord[]): number {
-  return records.reduce(
-    (sum, record) => sum + recordOverheadBytes + sizeOf(record),
-    recordOverheadBytes,
-  )
+export function writeBytesOf({ length, sizeBytes }: ProducedRecords): number {
+  return sizeBytes + (length + 1) * recordOverheadBytes
 }
 
 /** Waits for the memory of a write, which may outlive its call. Rejects if the call ends first. */

@@ -71,9 +71,12 @@ export class WireReader {
 
   /** Returns a view, not a copy. */
   bytes(): Buffer {
-    const size = this.uint32()
-    const from = this.#advance(size)
-    return this.buffer.subarray(from, from + size)
+    return this.buffer.subarray(this.range(), this.position)
+  }
+
+  /** Passes length-prefixed bytes, and returns their start. They end at `position`. */
+  range(): number {
+    return this.#advance(this.uint32())
   }
 
   /** Reads a length prefix and limits `read` to that many bytes. */

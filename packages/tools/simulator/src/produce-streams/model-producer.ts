@@ -5,8 +5,10 @@
  * A request is *in doubt* once an attempt may have stored records without saying so. After such a
  * request is rejected, its valid records are sent as *replacements* under its key.
  */
-import { crc32 } from 'node:zlib'
-import type { ProduceRequest, ProduceResponse } from '@naru/grpc-api/testing'
+import type {
+  PlainProduceRequest as ProduceRequest,
+  PlainProduceResponse as ProduceResponse,
+} from '@naru/grpc-api/testing'
 
 type ProduceError = ProduceResponse['errors'][number]
 
@@ -133,9 +135,7 @@ export class ModelProducer {
     const isReplacement = doubt !== undefined && !doubt.isResolved
     const idempotencyKey = isReplacement ? doubt.key : `key-${this.#keyCount++}`
     const records = entries.map(({ record }) => record)
-    const content = [partition, idempotencyKey, isReplacement, ...records.map(({ value }) => value)]
-    const fingerprint = crc32(content.join()) >>> 1
-    const options = { acks: 0, compression: 0, idempotencyKey, isReplacement, fingerprint }
+    const options = { acks: 0, compression: 0, idempotencyKey, isReplacement }
     return { topic: this.#topic, partition, records, ...options }
   }
 }

@@ -4,10 +4,12 @@ import { type Client, NaruError } from '@naru/client'
 import { createClient } from '@naru/client/internal'
 import type { SeededRandom } from '@naru/fakes'
 import {
-  type ProduceRequest,
-  type ProduceResponse,
+  type PlainProduceRequest,
+  type PlainProduceResponse,
   produceStream,
   RecentKeys,
+  receivedRequest,
+  receivedResponse,
   SharedProducers,
   toKafkaError,
 } from '@naru/grpc-api/testing'
@@ -17,9 +19,10 @@ import { kafkaPort } from '../replication/broker-config.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 
 type BrokerStream = Parameters<typeof produceStream>[0]
+type ProduceRequest = ReturnType<typeof receivedRequest>
 
 export interface StreamListener {
-  onResponse(response: ProduceResponse): void
+  onResponse(response: PlainProduceResponse): void
   /** `isPermanent`: the status is one that clients do not retry. */
   onEnd(status: { readonly isPermanent: boolean }): void
 }
@@ -92,7 +95,8 @@ export class SimulatedStream {
     this.#gateway = gateway
     this.#random = random
     this.#listener = listener
-    const send = async (response: ProduceResponse) => {
+    const send: BrokerStream['send'] = async (encoded) => {
+      const response = receivedResponse(encoded)
       if (!this.#aborted.signal.aborted) this.#toClient(() => this.#listener?.onResponse(response))
     }
     let isPermanent = false
@@ -111,8 +115,8 @@ export class SimulatedStream {
       })
   }
 
-  send(request: ProduceRequest): void {
-    this.#toBroker(() => this.#receive(request))
+  send(request: PlainProduceRequest): void {
+    this.#toBroker(() => this.#receive(receivedRequest(request)))
   }
 
   /** Delays the requests that are sent from now on, as a paused broker or a proxy would. */

@@ -2,9 +2,10 @@
  * A pipelining gRPC producer on a topic that grows and changes its size limit. Its streams stall,
  * lose responses and are abandoned, while their brokers keep running the requests.
  */
+import { firstIndexWhere } from '@naru/base'
 import { partitionForKey } from '@naru/client'
 import type { SeededRandom } from '@naru/fakes'
-import type { ProduceResponse } from '@naru/grpc-api/testing'
+import type { PlainProduceResponse } from '@naru/grpc-api/testing'
 import { visibleRecords } from '../applications/stored-records.ts'
 import type { Incarnation } from '../cluster/cluster-node.ts'
 import { checkInvariant } from '../raft/raft-oracle.ts'
@@ -98,7 +99,7 @@ export class StreamWorkload implements Workload {
     const indexes = stored.map(({ value }) => Number.parseInt(String(value), 10))
     const describe = (index: number) => () =>
       `record ${index} in ${topic}-${partition}, which has ${indexes.join()}`
-    let previous = -1
+    const earlier: number[] = []
     for (const index of indexes) {
       const entry = this.#entries[index] as SentEntry
       checkInvariant(!this.#found.has(index), 'no record is stored twice', describe(index))
@@ -113,8 +114,17 @@ export class StreamWorkload implements Workload {
         checkInvariant(entry.outcome.isUnknown, 'a failed record is not stored', describe(index))
         continue
       }
-      checkInvariant(index > previous, 'a partition keeps the order', describe(index))
-      previous = index
+      const overtaking = earlier.slice(
+        firstIndexWhere(earlier.length, (at) => (earlier[at] as number) > index),
+      )
+      checkInvariant(
+        overtaking.every((other) =>
+          this.#mayOvertake(this.#entries[other] as SentEntry, entry, partition),
+        ),
+        'a partition keeps the order',
+        describe(index),
+      )
+      earlier.splice(earlier.length - overtaking.length, 0, index)
     }
     for (const [index, entry] of this.#entries.entries()) {
       const { outcome } = entry
@@ -137,6 +147,22 @@ export class StreamWorkload implements Workload {
       () => `record ${index}: ${JSON.stringify(failure)}`,
     )
     this.coverage.add(fault ?? 'refused replacement')
+  }
+
+  /**
+   * Two records for which the broker chooses partitions have no order while they are bound for
+   * different ones. If the topic then grows, the retry of the first may bring them together.
+   */
+  #mayOvertake(later: SentEntry, entry: SentEntry, partition: number): boolean {
+    if (later.partition !== undefined || entry.partition !== undefined) return false
+    const [laterKey, key] = [later.record.key, entry.record.key]
+    const wereApart = (count: number) =>
+      count > Math.max(1, partition) &&
+      (laterKey === null || partitionForKey(laterKey, count) === partition) &&
+      (key === null || partitionForKey(key, count) !== partition)
+    for (let count = this.#initialCount; count < this.#partitions.length; count++)
+      if (wereApart(count)) return true
+    return false
   }
 
   #belongsIn({ partition: explicit, record: { key } }: SentEntry, partition: number): boolean {
@@ -260,7 +286,7 @@ export class StreamWorkload implements Workload {
     })
   }
 
-  #onResponse(response: ProduceResponse): void {
+  #onResponse(response: PlainProduceResponse): void {
     for (const { isOutcomeUnknown } of response.errors)
       if (isOutcomeUnknown) this.coverage.add('unknown outcome')
     this.#producer.onResponse(response)
