@@ -3,18 +3,10 @@
 import { beforeAll, expect, it } from 'vitest'
 import { isPrepared, languages } from '../support/example-programs.ts'
 import { installTraefik } from '../support/grpc-proxies.ts'
-import { createReplicated } from '../support/replicated-topic.ts'
 import { isExtended } from '../support/run-length.ts'
-import { type Role, readLog, violationsOf } from './fault-matrix/checker.ts'
-import {
-  deploy,
-  type Fault,
-  faults,
-  outagesOf,
-  type Route,
-  type Security,
-} from './fault-matrix/deployment.ts'
-import { topic, Workload } from './fault-matrix/workload.ts'
+import { type Role, violationsOf } from './fault-matrix/checker.ts'
+import { type Fault, faults, type Route, type Security } from './fault-matrix/deployment.ts'
+import { checkFaults } from './fault-matrix/scenario.ts'
 
 const sample: [Route, Security, Fault[]][] = [
   ['direct', 'secured', ['killed']],
@@ -29,38 +21,10 @@ if (missing.length > 0) process.stderr.write(`Skipped: ${missing.join(', ')}: no
 beforeAll(async () => void (await installTraefik()))
 
 it.each(sample)('%s: the examples outlive faults, and lose no record', async (route, ...short) => {
-  if (!isExtended) return await check(route, ...short)
-  await check(route, 'plain', faults)
-  await check(route, 'secured', faults)
+  if (!isExtended) return await checkFaults(installed, route, ...short)
+  await checkFaults(installed, route, 'plain', faults)
+  await checkFaults(installed, route, 'secured', faults)
 })
-
-async function check(route: Route, security: Security, selected: readonly Fault[]): Promise<void> {
-  await using deployment = await deploy(route, security)
-  await createReplicated(deployment.cluster, topic, 3)
-  await using workload = new Workload(installed, deployment)
-  const { programs } = workload
-  await workload.waitForProgress(`at the start (${security})`)
-  for (const program of programs) program.takeStallMs()
-  for (const fault of selected) {
-    const cell = `${route}, ${security}, ${fault}`
-    for (const outage of outagesOf(fault, deployment)) {
-      // The fault should meet records in flight.
-      workload.submit(3)
-      await outage.begin()
-      await workload.waitForProgress(`during the outage of ${outage.target} (${cell})`)
-      await outage.end?.()
-    }
-    await workload.waitForProgress(`after the last outage (${cell})`)
-    const stalls = programs.map((each) => `${each.name} ${(each.takeStallMs() / 1_000).toFixed(1)}`)
-    process.stdout.write(`Longest stalls in seconds (${cell}): ${stalls.join(', ')}\n`)
-  }
-  await workload.finish()
-  const log = await readLog(deployment.cluster.bootstrap, topic)
-  expect(violationsOf(log, programs), security).toEqual([])
-  // A tail has nothing to finish, so it need not handle Ctrl-C.
-  for (const { name, role, exit, stderr } of programs)
-    if (role !== 'tail') expect(exit, `${name}: ${stderr}`).toBe(0)
-}
 
 // Each record is written as its offset and its value.
 it.each<[string, Role, string, string]>([

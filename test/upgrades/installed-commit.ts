@@ -1,5 +1,6 @@
 /** Earlier versions of the broker, installed from the Git history. */
 import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
 import { commitCache, installCommit, resolveCommit } from '@naru/bench'
 import { baselineCommit } from '@naru/metadata'
 import { root } from '../support/sources.ts'
@@ -16,6 +17,12 @@ export const hasGitHistory =
 /** Returns the commit's `naru`. Installs it in the cache of `npm run bench -- compare`. */
 export async function executableOf(commit: string): Promise<string> {
   return (await installCommit(resolveCommit(commit, 'The version'), commitCache())).executable
+}
+
+/** Returns the directory with the commit's sources, in the same cache. */
+export async function sourcesOf(commit: string): Promise<string> {
+  await executableOf(commit)
+  return join(commitCache(), resolveCommit(commit, 'The version'))
 }
 
 /** Returns the commit's `naru start`. */

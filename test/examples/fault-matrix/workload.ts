@@ -2,7 +2,7 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { eventually, within } from '../../support/eventually.ts'
-import { type Language, startExample } from '../../support/example-programs.ts'
+import { type ExampleTree, type Language, startExample } from '../../support/example-programs.ts'
 import type { Entry, OperationLog, Role } from './checker.ts'
 import type { Deployment } from './deployment.ts'
 
@@ -47,11 +47,15 @@ class Program implements OperationLog {
   #lastOutputMs = performance.now()
   #stallMs = 0
 
-  constructor({ client, language, role, command }: Example, { addresses, env }: Deployment) {
+  constructor(
+    { client, language, role, command }: Example,
+    { addresses, env }: Deployment,
+    tree?: ExampleTree,
+  ) {
     this.name = `${client}-${command.at(-1)}`
     this.role = role
     const group = role === 'consume' || role === 'worker' ? [this.name] : []
-    this.child = startExample(language, [...command, topic, ...group], addresses, env)
+    this.child = startExample(language, [...command, topic, ...group], addresses, env, tree)
     this.closed = new Promise((resolve) => this.child.on('close', resolve))
     // A program that has exited is reported with its error output instead.
     this.child.stdin.on('error', () => {})
@@ -95,9 +99,9 @@ export class Workload implements AsyncDisposable {
   /** The number of lines that each producer was given. */
   #submitted = 0
 
-  constructor(languages: readonly Language[], deployment: Deployment) {
+  constructor(languages: readonly Language[], deployment: Deployment, tree?: ExampleTree) {
     for (const example of languages.flatMap(examplesOf)) {
-      const program = new Program(example, deployment)
+      const program = new Program(example, deployment, tree)
       this.programs.push(program)
       if (example.role === 'produce') this.#producers.set(example.client, program)
     }
