@@ -1,8 +1,12 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { type MemoryLease, MemoryPool } from './memory-pool.ts'
 
 function createPool() {
   const timers: (() => void)[] = []
+  /** Runs `count` ticks, in each of which the pending timer is due. */
+  const tick = (count: number) => {
+    for (let index = 0; index < count; index++) timers.shift()?.()
+  }
   const pool = new MemoryPool(16_000, {
     setTimer(_, callback) {
       timers.push(callback)
@@ -10,7 +14,7 @@ function createPool() {
     },
   })
   const exhaust = () => pool.charge('request', pool.available('request'))
-  return { pool, timers, exhaust }
+  return { pool, timers, tick, exhaust }
 }
 
 it('keeps a reserve for each kind', () => {
@@ -69,7 +73,7 @@ it('serves the smallest, the newest and the oldest waiter in turn', async () => 
 })
 
 it('evicts only slow clients whose kind of memory is under pressure', () => {
-  const { pool, timers, exhaust } = createPool()
+  const { pool, timers, tick, exhaust } = createPool()
   const evicted: string[] = []
   const createClient = (name: string, held: string, rate: number) => ({
     rate,
@@ -88,12 +92,27 @@ it('evicts only slow clients whose kind of memory is under pressure', () => {
   const held = exhaust()
   for (let sample = 0; sample < 20; sample++) {
     for (const client of clients) client.transferredBytes += client.rate
-    timers.shift()?.()
+    tick(25)
   }
   expect(evicted).toEqual(['silent', 'trickling'])
   held.release()
-  timers.shift()?.()
+  tick(25)
   expect(timers).toEqual([])
+})
+
+it('gives a client 150 ticks, however long they take, besides those in which it waits', () => {
+  const { pool, tick, exhaust } = createPool()
+  const evict = vi.fn()
+  const client = { transferredBytes: 0, isWaitingForBroker: false, heldBytes: () => 1_000, evict }
+  pool.watch(client)
+  exhaust()
+  tick(125)
+  client.isWaitingForBroker = true
+  tick(1_000)
+  expect(evict).not.toHaveBeenCalled()
+  client.isWaitingForBroker = false
+  tick(25)
+  expect(evict).toHaveBeenCalledOnce()
 })
 
 it('serves waiting principals in turn, however many waiters each has', async () => {

@@ -13,14 +13,20 @@ export interface MemoryHolder<Kind> {
   heldBytes(kind: Kind): number
   /** Total bytes that the client has sent or read. */
   readonly transferredBytes: number
+  /** Whether the broker is what holds the client up. Such time does not count against it. */
+  readonly isWaitingForBroker?: boolean
   /** Whether its socket is not being read or cannot be written, so that the kernel buffers fill. */
   readonly hasBacklog?: boolean
   /** Disconnects the client, which releases its memory. */
   evict(cause: EvictionCause): void
 }
 
-/** Samples are counted rather than timed, so that a stalled event loop is not blamed on clients. */
-const sampleIntervalMs = 250
+/**
+ * Time is counted in short timers, of which at most one fires in each tick. A client can advance
+ * only once per tick too, so a busy or stalled event loop is not blamed on it.
+ */
+const timerMs = 10
+const timersPerSample = 25
 const graceSamples = 6
 /** The share of its memory that a client must transfer within the grace period. */
 const minProgress = 1 / 8
@@ -50,7 +56,7 @@ export class SlowClientMonitor<Kind> {
   start(): void {
     if (this.#isRunning) return
     this.#isRunning = true
-    this.#clock.setTimer(sampleIntervalMs, () => this.#sample())
+    this.#sampleAfter(timersPerSample)
   }
 
   /**
@@ -66,6 +72,11 @@ export class SlowClientMonitor<Kind> {
     }
   }
 
+  #sampleAfter(timers: number): void {
+    if (timers === 0) this.#sample()
+    else this.#clock.setTimer(timerMs, () => this.#sampleAfter(timers - 1))
+  }
+
   #sample(): void {
     this.#isRunning = false
     const underPressure = this.#kindsUnderPressure()
@@ -75,7 +86,7 @@ export class SlowClientMonitor<Kind> {
       if (client.transferredBytes - progress.transferredBytes >= heldBytes * minProgress) {
         progress.transferredBytes = client.transferredBytes
         progress.samples = 0
-      } else if (++progress.samples >= graceSamples) {
+      } else if (!client.isWaitingForBroker && ++progress.samples >= graceSamples) {
         this.#clients.delete(client)
         client.evict('slow')
       }
