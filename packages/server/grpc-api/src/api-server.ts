@@ -5,7 +5,6 @@ import { HealthImplementation } from 'grpc-health-check'
 import { type AdminPorts, adminServices } from './admin/admin-services.ts'
 import { type CallerPorts, Callers } from './calls/callers.ts'
 import { explainHealthChecks } from './calls/health-checks.ts'
-import { InFlightCalls } from './calls/in-flight-calls.ts'
 import { type PipelinePorts, throughPipeline } from './calls/pipeline-call.ts'
 import { addService } from './calls/service.ts'
 import { type DataPorts, dataServices } from './data/data-services.ts'
@@ -49,12 +48,11 @@ export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
     maxCalls: maxCallsOf(ports.maxStreams),
     sharePercent: ports.sharePercent,
   })
-  const { server, inject } = limitedServer(
+  const { server, inFlight, inject } = limitedServer(
     ports,
     explainHealthChecks(ports.health),
     throughPipeline({ ...ports, callers }),
   )
-  const inFlight = new InFlightCalls()
   const stopping = new AbortController()
   const calls = { ...ports, inFlight, stopping: stopping.signal }
   const { clock } = ports

@@ -1,13 +1,15 @@
 /** A grpc-js server with limits on the resources that clients can consume. */
 import type { Socket } from 'node:net'
 import { Server, type ServerInterceptor } from '@grpc/grpc-js'
-import { type Clock, type Logger, type MemoryPool, type Random, TimeSlicer } from '@naru/base'
+import type { Clock, Logger, MemoryPool, Random } from '@naru/base'
 import { createInjector, withWindow } from '@naru/rpc'
 import { limitCalls } from './calls/call-limit.ts'
 import { limitCancellations } from './calls/cancellation-limit.ts'
 import { limitHealthChecks } from './calls/health-checks.ts'
+import { InFlightCalls } from './calls/in-flight-calls.ts'
 import { chargeRequests } from './calls/received-bytes.ts'
 import { chargeResponses } from './calls/response-memory.ts'
+import { inTurns, TurnGate } from './calls/turn-gate.ts'
 
 /** Maximum size of a request message. */
 export const maxMessageBytes = 16 << 20
@@ -35,6 +37,8 @@ export interface LimitedServerOptions {
 
 export interface LimitedServer {
   readonly server: Server
+  /** Counts the calls that wait for a turn. Handlers add their own. */
+  readonly inFlight: InFlightCalls
   /** Serves an accepted connection. */
   readonly inject: (socket: Socket) => void
 }
@@ -51,14 +55,23 @@ export function limitedServer(
     'grpc.keepalive_timeout_ms': keepaliveMs,
     interceptors: [
       withWindow(windowBytes),
-      limitCancellations(clock),
       limitHealthChecks(),
-      limitCalls(maxCallsOf(maxStreams), logger),
       chargeRequests({ memory, random, maxMessageBytes }),
-      chargeResponses(memory, new TimeSlicer(clock), logger),
+      inTurns(chargeResponses(memory, logger)),
       ...interceptors,
     ],
   })
-  const injector = createInjector(server)
-  return { server, inject: (socket) => injector.injectConnection(socket) }
+  const inFlight = new InFlightCalls()
+  const gate = new TurnGate(clock, inFlight)
+  // These also count the calls that wait to be opened.
+  const limits = [limitCancellations(clock), limitCalls(maxCallsOf(maxStreams), logger)]
+  const injector = createInjector(server, (stream, path, open) => {
+    for (const count of limits) count(stream)
+    gate.admit(stream, path, open)
+  })
+  const inject = (socket: Socket) => {
+    gate.addConnection(socket)
+    injector.injectConnection(socket)
+  }
+  return { server, inFlight, inject }
 }

@@ -9,7 +9,14 @@ import {
   type ServerInterceptor,
 } from '@grpc/grpc-js'
 import { expect, it, onTestFinished } from 'vitest'
-import { internalsOf, isReceivingMessage, readWhenFlowing, resetStream } from './grpc-internals.ts'
+import {
+  handleOf,
+  internalsOf,
+  isReceivingMessage,
+  onDataFrame,
+  readWhenFlowing,
+  resetStream,
+} from './grpc-internals.ts'
 
 /** Waits one event-loop tick. */
 const nextTick = () => new Promise((resolve) => setImmediate(resolve))
@@ -96,4 +103,17 @@ it('grpc-js pauses the stream after a message until the call reads the next', as
   call.resume()
   await once(stream, 'resume')
   expect(isReceivingMessage(stream)).toBe(true)
+})
+
+it('Node pushes each frame to a paused stream, unless its handle has stopped reading', async () => {
+  const { client, stream } = await openCall()
+  let frames = 0
+  onDataFrame(stream.pause(), () => frames++)
+  const handle = handleOf(stream.session?.socket)
+  handle?.readStop()
+  await new Promise((resolve) => client.write(message, resolve))
+  for (let tick = 0; tick < 5; tick++) await nextTick()
+  expect(frames).toBe(0)
+  handle?.readStart()
+  await expect.poll(() => frames).toBe(1)
 })

@@ -1,6 +1,6 @@
-/** All access to private state of grpc-js. The test fails if an upgrade changes that state. */
+/** All access to private state of grpc-js and Node. The test fails if an upgrade changes it. */
 
-import type { ServerHttp2Stream } from 'node:http2'
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import {
@@ -24,8 +24,15 @@ export function internalsOf(call: ServerInterceptingCallInterface): CallInternal
 }
 
 interface ServerInternals {
-  _streamHandler(interceptors: unknown, stream: ServerHttp2Stream, headers: unknown): void
+  _streamHandler(
+    interceptors: unknown,
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+  ): void
 }
+
+/** Sees each new stream ahead of grpc-js, which does not know of it until `open` is called. */
+export type StreamGate = (stream: ServerHttp2Stream, path: string, open: () => void) => void
 
 /**
  * Lets a server without channelz serve accepted sockets.
@@ -34,14 +41,46 @@ interface ServerInternals {
  * been reset by then. grpc-js rejects an unknown method or content type ahead of any interceptor,
  * and its response to such a stream would throw an uncaught exception.
  */
-export function createInjector(server: Server): ConnectionInjector {
+export function createInjector(
+  server: Server,
+  gate: StreamGate = (_, __, open) => open(),
+): ConnectionInjector {
   const internals = server as unknown as ServerInternals
   const handle = internals._streamHandler.bind(server)
   internals._streamHandler = (interceptors, stream, headers) => {
-    if (stream.destroyed || stream.closed) stream.on('error', () => {}).destroy()
-    else handle(interceptors, stream, headers)
+    const unlessReset = (next: () => void) =>
+      stream.destroyed || stream.closed ? stream.destroy() : next()
+    const open = () => unlessReset(() => handle(interceptors, stream, headers))
+    stream.on('error', () => {})
+    unlessReset(() => gate(stream, headers[':path'] ?? '', open))
   }
   return server.createConnectionInjector(ServerCredentials.createInsecure())
+}
+
+/** The native side of a socket. An HTTP/2 session reads from it directly, and ignores `pause`. */
+export interface SocketHandle {
+  readStart(): void
+  readStop(): void
+}
+
+/** Also accepts `session.socket`. Undefined once the socket is closed. */
+export function handleOf(socket: Socket | undefined): SocketHandle | undefined {
+  return (socket as { _handle?: SocketHandle | null } | undefined)?._handle ?? undefined
+}
+
+/** Whether `socket.destroy(error)` is due to the peer, while the TCP socket is still open. */
+export function isLeftByPeer(socket: Socket, error: Error | undefined): boolean {
+  const { _parent: tcpSocket } = socket as { _parent?: Socket | null }
+  return (error != null || socket.readableEnded) && tcpSocket?.destroyed !== true
+}
+
+/** Calls `listener` for each DATA frame as it is parsed, even while the stream is paused. */
+export function onDataFrame(stream: ServerHttp2Stream, listener: () => void): void {
+  const { push } = stream
+  stream.push = (chunk) => {
+    if (chunk !== null) listener()
+    return push.call(stream, chunk)
+  }
 }
 
 /** Whether a request message is incomplete. grpc-js pauses the stream when it has a whole one. */

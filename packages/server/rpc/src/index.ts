@@ -1,9 +1,14 @@
 export {
   createInjector,
+  handleOf,
   internalsOf,
+  isLeftByPeer,
   isReceivingMessage,
+  onDataFrame,
   readWhenFlowing,
   resetStream,
+  type SocketHandle,
+  type StreamGate,
 } from './grpc-internals.ts'
 export { createGrpcNetwork } from './grpc-network.ts'
 export { withWindow } from './server-window.ts'

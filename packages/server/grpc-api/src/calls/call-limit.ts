@@ -1,13 +1,11 @@
-import type { Http2Session } from 'node:http2'
-import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
+import type { Http2Session, Http2Stream } from 'node:http2'
 import type { Logger } from '@naru/base'
-import { internalsOf } from '@naru/rpc'
 
 /**
  * Bounds open calls, each of which holds memory outside the pool. Beyond the limit, the connection
  * with the most calls is closed: rejecting new calls would let one client lock out the others.
  */
-export function limitCalls(maxCalls: number, logger: Logger): ServerInterceptor {
+export function limitCalls(maxCalls: number, logger: Logger): (stream: Http2Stream) => void {
   const callCounts = new Map<Http2Session, number>()
   let totalCalls = 0
   const adjust = (session: Http2Session, delta: number) => {
@@ -16,8 +14,7 @@ export function limitCalls(maxCalls: number, logger: Logger): ServerInterceptor 
     if (count === 0) callCounts.delete(session)
     else callCounts.set(session, count)
   }
-  return (_, call) => {
-    const { stream } = internalsOf(call)
+  return (stream) => {
     const { session } = stream
     if (session !== undefined) {
       adjust(session, 1)
@@ -27,9 +24,8 @@ export function limitCalls(maxCalls: number, logger: Logger): ServerInterceptor 
       const [busiest, calls] = callCounts.entries().reduce((a, b) => (b[1] > a[1] ? b : a))
       logger.warn('call-limit-reached', { calls, maxCalls })
       adjust(busiest, -calls)
-      // Deferred, because grpc-js is still setting up this call.
+      // Deferred, because this call is still being set up.
       queueMicrotask(() => busiest.destroy())
     }
-    return call as ServerInterceptingCall
   }
 }

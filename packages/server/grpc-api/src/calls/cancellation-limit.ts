@@ -1,7 +1,5 @@
-import { constants, type Http2Session } from 'node:http2'
-import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
+import { constants, type Http2Session, type Http2Stream } from 'node:http2'
 import type { Clock } from '@naru/base'
-import { internalsOf } from '@naru/rpc'
 
 /** Half of nghttp2's limits, because nghttp2 also counts the resets of calls that have ended. */
 const maxBurst = 500
@@ -18,7 +16,7 @@ const maxPerSecond = 16
  * A Node client responds with a GOAWAY of its own, after which Node sends no pings. The remaining
  * calls of such a client therefore end with UNAVAILABLE when the next keepalive ping is due.
  */
-export function limitCancellations(clock: Clock): ServerInterceptor {
+export function limitCancellations(clock: Clock): (stream: Http2Stream) => void {
   const buckets = new WeakMap<Http2Session, { level: number; atMs: number }>()
   const count = (session: Http2Session) => {
     const atMs = clock.monotonic()
@@ -29,12 +27,10 @@ export function limitCancellations(clock: Clock): ServerInterceptor {
     // `close` would also make the keepalive pings fail, and with them the remaining calls.
     if (level > maxBurst) session.goaway()
   }
-  return (_, call) => {
-    const { stream } = internalsOf(call)
+  return (stream) => {
     const { session } = stream
     stream.once('close', () => {
       if (session !== undefined && stream.rstCode !== constants.NGHTTP2_NO_ERROR) count(session)
     })
-    return call as ServerInterceptingCall
   }
 }

@@ -6,6 +6,7 @@ import { Frames } from './frames.ts'
 import { callerOf } from './pipeline-call.ts'
 import { readBudgetOf } from './response-memory.ts'
 import { type StreamPorts, shutdownError } from './stream-call.ts'
+import { turnsOf } from './turn-gate.ts'
 import { type CallContext, mapHandlerError } from './unary-call.ts'
 
 /** A bidirectional streaming call. */
@@ -35,12 +36,12 @@ export function duplexCall<Request extends object, Message extends object>(
   return (call) => {
     const requestId = random.bytes(8).toString('hex')
     const abort = new AbortController()
-    const stop = () => abort.abort(shutdownError)
+    const stop = () => turnsOf(call.metadata).run('progress', () => abort.abort(shutdownError))
     inFlight.start()
     call.on('cancelled', () => abort.abort())
     // The client disconnected, which the `cancelled` event already handles.
     call.on('error', () => {})
-    if (stopping.aborted) stop()
+    if (stopping.aborted) abort.abort(shutdownError)
     stopping.addEventListener('abort', stop)
     call.sendMetadata(callMetadata(requestId))
 

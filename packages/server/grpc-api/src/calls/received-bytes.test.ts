@@ -1,34 +1,21 @@
 import { once } from 'node:events'
 import http2 from 'node:http2'
 import { gzipSync } from 'node:zlib'
-import {
-  Server,
-  ServerCredentials,
-  type ServerDuplexStream,
-  type sendUnaryData,
-} from '@grpc/grpc-js'
+import type { ServerDuplexStream, sendUnaryData } from '@grpc/grpc-js'
 import { MemoryPool } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
-import { systemRandom } from '@naru/platform'
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { chargeRequests } from './received-bytes.ts'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { startServer } from '../testing/test-server.ts'
 
 const eventually = (check: () => unknown) => vi.waitUntil(check, { timeout: 60_000, interval: 10 })
 
 /** Requests overdraw this pool above 1,000,000 bytes. */
 const capacityBytes = 1_600_000
 const exhausted = '8'
-const identity = (bytes: Buffer) => bytes
-const codecs = {
-  requestSerialize: identity,
-  requestDeserialize: identity,
-  responseSerialize: identity,
-  responseDeserialize: identity,
-}
+const tailPath = '/naru.v1.ConsumerService/Tail'
 
 let clock: SimulatedClock
 let memory: MemoryPool
-let server: Server
 let session: http2.ClientHttp2Session
 /** In-flight `Hold` calls. */
 let held: sendUnaryData<Buffer>[]
@@ -37,38 +24,20 @@ beforeEach(async () => {
   held = []
   clock = new SimulatedClock()
   memory = new MemoryPool(capacityBytes, clock)
-  server = new Server({
-    interceptors: [chargeRequests({ memory, random: systemRandom, maxMessageBytes: 4 << 20 })],
+  const { handle, connect } = await startServer(onTestFinished, { memory })
+  handle('/s/Hold', 'unary', (_: unknown, response: sendUnaryData<Buffer>) => held.push(response))
+  handle('/s/Stream', 'bidi', (call: ServerDuplexStream<Buffer, Buffer>) => {
+    call.on('data', ({ length }: Buffer) => call.write(Buffer.from(String(length))))
+    call.on('end', () => call.end())
   })
-  server.addService(
-    {
-      Hold: { ...codecs, path: '/s/Hold', requestStream: false, responseStream: false },
-      Stream: { ...codecs, path: '/s/Stream', requestStream: true, responseStream: true },
-    },
-    {
-      Hold: (_: unknown, response: sendUnaryData<Buffer>) => held.push(response),
-      Stream: (call: ServerDuplexStream<Buffer, Buffer>) => {
-        call.on('data', ({ length }: Buffer) => call.write(Buffer.from(String(length))))
-        call.on('end', () => call.end())
-      },
-    },
-  )
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
-      error === null ? resolve(bound) : reject(error),
-    )
-  })
-  session = http2.connect(`http://127.0.0.1:${port}`)
-})
-
-afterEach(() => {
-  session.destroy()
-  server.forceShutdown()
+  handle(tailPath, 'unary', (_: unknown, response: sendUnaryData<Buffer>) => held.push(response))
+  session = (await connect()).session
 })
 
 /** Starts a call and writes raw message bytes to it. */
-function startCall(method: 'Hold' | 'Stream', ...chunks: readonly Buffer[]) {
-  const headers = { ':method': 'POST', ':path': `/s/${method}`, te: 'trailers' }
+function startCall(method: 'Hold' | 'Stream' | typeof tailPath, ...chunks: readonly Buffer[]) {
+  const path = method === tailPath ? method : `/s/${method}`
+  const headers = { ':method': 'POST', ':path': path, te: 'trailers' }
   const call = session.request({ ...headers, 'content-type': 'application/grpc' })
   call.on('error', () => {})
   const ended = new Promise<http2.IncomingHttpHeaders>((resolve) => {
@@ -139,4 +108,15 @@ it('charges the messages of a stream individually', async () => {
   const { call, ended } = startCall('Stream', ...messages)
   call.end()
   expect(await ended).toMatchObject({ 'grpc-status': '0' })
+})
+
+it('does not evict a Tail for the size of its cursor', async () => {
+  const tail = startCall(tailPath, messageOf(100_000))
+  tail.call.end()
+  await waitForInFlight(1)
+  using _ = memory.charge('grpc-request', memory.available('grpc-request'))
+  await clock.drive(clock.sleep(60_000))
+  held[0]?.(null, Buffer.alloc(0))
+  await once(tail.call, 'close')
+  expect(tail.call.rstCode).toBe(http2.constants.NGHTTP2_NO_ERROR)
 })

@@ -8,6 +8,7 @@ import type { MemoryHolder, MemoryKind, MemoryLease, MemoryPool, Random } from '
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { internalsOf, isReceivingMessage, resetStream } from '@naru/rpc'
 import { statusWithDetails } from './call-status.ts'
+import { turnsOf } from './turn-gate.ts'
 
 /** Smaller messages are not charged, so they always get through. */
 const allowanceBytes = 16 << 10
@@ -15,6 +16,8 @@ const allowanceBytes = 16 << 10
 const maxInflation = 1_032
 /** Services whose complete requests wait for the broker's disks, not for the client. */
 const writeServices = /^\/naru\.v1\.(Producer|Kafka)Service\//
+/** A `Tail` keeps its request while it reads, and the cursor of a large topic needs this much. */
+const tailAllowance = { path: '/naru.v1.ConsumerService/Tail', bytes: 128 << 10 }
 
 const exhausted: KafkaError = kafkaErrors.THROTTLING_QUOTA_EXCEEDED.withMessage(
   'The broker has no memory for this request (queued.max.request.bytes); retry later',
@@ -57,7 +60,7 @@ export function chargeRequests({
     const receive = ({ length }: Buffer) => {
       bytes += isCompressed ? length * maxInflation : length
       if (bytes <= allowanceBytes) return
-      message ??= new ReceivedMessage(memory, { stream, isWrite: writeServices.test(path), reject })
+      message ??= new ReceivedMessage(memory, { stream, path, reject })
       charged.add(message)
       message.transferredBytes += length
       message.lease.resize(Math.min(bytes, maxMessageBytes))
@@ -83,7 +86,7 @@ function evictLargest(messages: Iterable<ReceivedMessage>): boolean {
 
 interface Sender {
   readonly stream: ServerHttp2Stream
-  readonly isWrite: boolean
+  readonly path: string
   readonly reject: () => void
 }
 
@@ -103,10 +106,18 @@ class ReceivedMessage implements MemoryHolder<MemoryKind> {
     return isReceivingMessage(this.#sender.stream)
   }
 
+  get isWaitingForBroker(): boolean {
+    const { isWaiting, isConnectionPaused } = turnsOf(this.#sender.stream)
+    return isConnectionPaused || (isWaiting && !this.isIncomplete)
+  }
+
   heldBytes(kind: MemoryKind): number {
-    const { isWrite, stream } = this.#sender
-    const waitsForBroker = isWrite && !this.isIncomplete && stream.writableLength === 0
-    return kind === 'grpc-request' && !waitsForBroker ? this.lease.bytes : 0
+    if (kind !== 'grpc-request') return 0
+    const { path, stream } = this.#sender
+    const { bytes } = this.lease
+    if (this.isIncomplete) return bytes
+    if (writeServices.test(path)) return stream.writableLength === 0 ? 0 : bytes
+    return path === tailAllowance.path && bytes <= tailAllowance.bytes ? 0 : bytes
   }
 
   evict(): void {

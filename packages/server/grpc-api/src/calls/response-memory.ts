@@ -11,18 +11,13 @@ import {
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
 } from '@grpc/grpc-js'
-import type {
-  Logger,
-  MemoryHolder,
-  MemoryKind,
-  MemoryLease,
-  MemoryPool,
-  TimeSlicer,
-} from '@naru/base'
+import type { Logger, MemoryHolder, MemoryKind, MemoryLease, MemoryPool } from '@naru/base'
 import { NaruError } from '@naru/client'
 import { type Budgeted, type ReadBudget, unlimitedBudget } from '@naru/client/internal'
 import { relayFootprint } from '@naru/replicas'
 import { internalsOf, resetStream } from '@naru/rpc'
+import { turnsOf } from './turn-gate.ts'
+import type { CallTurns } from './turns.ts'
 
 /** Reserved before decoding a batch, whose size is known only afterwards. */
 const estimatedBatchBytes = 1 << 20
@@ -32,6 +27,11 @@ const estimatedBatchBytes = 1 << 20
 const smallBatchBytes = 256 << 10
 /** Responses up to this size are sent even while the pool is overdrawn. */
 const smallResponseBytes = 64 << 10
+/**
+ * The least progress that a message counts for. A call sends at most one in each tick, so a busy
+ * broker limits how many small ones even the fastest client can read.
+ */
+const minProgressBytes = 8 << 10
 /** The lowest limit on a decompressed batch. Covers whatever a gRPC client can produce. */
 const minBatchLimitBytes = 32 << 20
 
@@ -49,15 +49,15 @@ export function setMemoryOwner(metadata: Metadata, principal: string): void {
 }
 
 /** Charges response memory to the pool. Wraps the call, which hides its HTTP/2 stream. */
-export function chargeResponses(
-  pool: MemoryPool,
-  slicer: TimeSlicer,
-  logger: Logger,
-): ServerInterceptor {
-  return ({ path: method }, call) => {
-    const memory = new ResponseMemory(pool, slicer, internalsOf(call).stream, () =>
-      logger.warn('call-evicted', { client: call.getPeer(), method }),
-    )
+export function chargeResponses(pool: MemoryPool, logger: Logger): ServerInterceptor {
+  return ({ path: method, requestStream }, call) => {
+    const { stream } = internalsOf(call)
+    const memory = new ResponseMemory(pool, {
+      stream,
+      turns: turnsOf(stream),
+      hasAcknowledgements: requestStream,
+      onEvicted: () => logger.warn('call-evicted', { client: call.getPeer(), method }),
+    })
     return new ChargedCall(call, memory)
   }
 }
@@ -87,30 +87,35 @@ class ChargedCall extends ServerInterceptingCall {
   }
 }
 
+interface Reader {
+  readonly stream: ServerHttp2Stream
+  readonly turns: CallTurns
+  /** Whether the call can also wait for a message from its client. */
+  readonly hasAcknowledgements: boolean
+  readonly onEvicted: () => void
+}
+
 /** The fetched batches, decoded records and unsent message of a call. Released with its stream. */
 class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   readonly #pool: MemoryPool
-  readonly #slicer: TimeSlicer
+  readonly #turns: CallTurns
+  readonly #hasAcknowledgements: boolean
   readonly #stream: ServerHttp2Stream
   readonly #onEvicted: () => void
   readonly #unsent: MemoryLease
   readonly #fetched = new Set<MemoryLease>()
   #decoded: MemoryLease | undefined
   #isWaitingToDecode = false
-  #onDrained: (() => void) | undefined
+  #onSent: (() => void) | undefined
   #waits: AbortController | undefined
   #isClosed = false
   transferredBytes = 0
   principal = ''
 
-  constructor(
-    pool: MemoryPool,
-    slicer: TimeSlicer,
-    stream: ServerHttp2Stream,
-    onEvicted: () => void,
-  ) {
+  constructor(pool: MemoryPool, { stream, turns, hasAcknowledgements, onEvicted }: Reader) {
     this.#pool = pool
-    this.#slicer = slicer
+    this.#turns = turns
+    this.#hasAcknowledgements = hasAcknowledgements
     this.#stream = stream
     this.#onEvicted = onEvicted
     this.#unsent = pool.charge('grpc-response', 0)
@@ -151,17 +156,22 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   }
 
   async decode<T>(run: () => T, sizeOf: (value: T) => number): Promise<T> {
-    if ((this.#decoded?.bytes ?? 0) > smallBatchBytes && this.#unsent.bytes > 0) {
-      await new Promise<void>((resolve) => {
-        this.#onDrained = resolve
-      })
+    const turns = this.#turns
+    while ((this.#decoded?.bytes ?? 0) > smallBatchBytes) {
+      if (this.#unsent.bytes > 0) await this.#whenSent()
+      // A waiting step may send the next message.
+      else if (turns.isWaiting) await turns.yield()
+      else break
     }
     this.#isWaitingToDecode = true
+    this.#decoded?.release()
+    // Before the reservation, with which a few hundred waiting calls would exhaust the pool.
+    if (!turns.tryRun()) await turns.yield()
     // Calls that were granted at the same time may have decoded far more than they reserved.
     do {
       this.#decoded?.release()
       this.#decoded = await this.#acquire('grpc-response', estimatedBatchBytes)
-      if (this.#slicer.shouldYield()) await this.#slicer.yield()
+      if (!turns.tryRun()) await turns.yield()
     } while (this.#pool.isOverdrawn('grpc-response'))
     this.#isWaitingToDecode = false
     const value = run()
@@ -179,16 +189,21 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   }
 
   sent(): void {
-    this.transferredBytes += this.#unsent.bytes
+    this.transferredBytes += Math.max(this.#unsent.bytes, minProgressBytes)
     this.#unsent.resize(0)
-    if (this.#onDrained === undefined) return
-    // By then grpc-js has queued the next message, if there is one.
-    queueMicrotask(() => this.#unsent.bytes === 0 && this.#onDrained?.())
+    this.#onSent?.()
+  }
+
+  get isWaitingForBroker(): boolean {
+    if (this.#turns.isConnectionPaused) return true
+    if (this.#unsent.bytes > 0) return false
+    return !this.#hasAcknowledgements || this.#isWaitingToDecode || this.#turns.isWaiting
   }
 
   heldBytes(kind: MemoryKind): number {
-    if (kind === 'grpc-response') return this.#unsent.bytes + (this.#decoded?.bytes ?? 0)
-    if (kind !== 'grpc-fetch' || this.#isWaitingToDecode) return 0
+    const decodedBytes = this.#isWaitingToDecode ? 0 : (this.#decoded?.bytes ?? 0)
+    if (kind === 'grpc-response') return this.#unsent.bytes + decodedBytes
+    if (kind !== 'grpc-fetch') return 0
     return [...this.#fetched].reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
@@ -196,6 +211,12 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   evict(): void {
     this.#onEvicted()
     resetStream(this.#stream, constants.NGHTTP2_ENHANCE_YOUR_CALM)
+  }
+
+  #whenSent(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onSent = resolve
+    })
   }
 
   async #acquire(kind: MemoryKind, bytes: number): Promise<MemoryLease> {
@@ -222,7 +243,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
   #close(): void {
     this.#isClosed = true
     this.#waits?.abort()
-    this.#onDrained?.()
+    this.#onSent?.()
     for (const lease of [this.#unsent, this.#decoded, ...this.#fetched]) lease?.release()
   }
 }

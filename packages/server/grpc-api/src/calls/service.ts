@@ -12,6 +12,7 @@ import {
 import { type DuplexHandler, duplexCall } from './duplex-call.ts'
 import { withValidatingDecoder } from './request-decoder.ts'
 import { type StreamHandler, type StreamPorts, streamCall } from './stream-call.ts'
+import { decodedInTurn } from './turn-gate.ts'
 import { type UnaryHandler, unaryCall } from './unary-call.ts'
 
 /**
@@ -100,7 +101,9 @@ function loadDefinition({ name, raw = {}, codecs = {} }: AnyService): ServiceDef
       const { request, response } = codecs[method] ?? {}
       const { responseSerialize: encode } = definition
       const responseSerialize = (message: object) => response?.(message) ?? encode(message)
-      return [method, withValidatingDecoder({ ...definition, responseSerialize }, loaded, request)]
+      const { requestDeserialize } = withValidatingDecoder(definition, loaded, request)
+      const codec = { responseSerialize, requestDeserialize: decodedInTurn(requestDeserialize) }
+      return [method, { ...definition, ...codec }]
     }),
   )
 }

@@ -5,6 +5,7 @@ import { BoundedWriter } from './bounded-writer.ts'
 import { callMetadata, statusWithDetails } from './call-status.ts'
 import { callerOf } from './pipeline-call.ts'
 import { readBudgetOf } from './response-memory.ts'
+import { turnsOf } from './turn-gate.ts'
 import { type CallContext, type CallPorts, mapHandlerError } from './unary-call.ts'
 
 /** The stream ends at the first rejection. */
@@ -42,10 +43,10 @@ export function streamCall<Request, Message extends object>(
   return (call) => {
     const requestId = random.bytes(8).toString('hex')
     const abort = new AbortController()
-    const stop = () => abort.abort(shutdownError)
+    const stop = () => turnsOf(call.metadata).run('progress', () => abort.abort(shutdownError))
     inFlight.start()
     call.on('cancelled', () => abort.abort())
-    if (stopping.aborted) stop()
+    if (stopping.aborted) abort.abort(shutdownError)
     stopping.addEventListener('abort', stop)
     call.sendMetadata(callMetadata(requestId))
 
