@@ -15,5 +15,5 @@ export function preVoteTimeoutMs(random: Random, baseMs: number): number {
 
 /** Staggers campaigns by voter rank when several voters detect the leader's exit simultaneously. */
 export function rankDelayMs(random: Random, rank: number): number {
-  return rank * 15 + (random.uint32() % 10)
+  return rank === 0 ? 0 : rank * 15 + (random.uint32() % 10)
 }

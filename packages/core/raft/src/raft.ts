@@ -30,6 +30,7 @@ import { Follower } from './roles/follower.ts'
 import { Leader, type LeaderRejection, type Proposal } from './roles/leader.ts'
 import type { Transition } from './roles/role.ts'
 import { handlePreVote, handleVote } from './voting.ts'
+import { WaitingObservers } from './waiting-observers.ts'
 
 export type RejectionReason = 'notLeader' | LeaderRejection
 
@@ -41,10 +42,12 @@ export type LogView = Pick<
 
 export class Raft {
   readonly #replica: Replica
+  readonly #waitingObservers: WaitingObservers
   #role: Follower | Candidate | Leader
 
   constructor(options: RaftOptions, stored: StoredState, nowMs: number) {
     this.#replica = new Replica(options, stored, nowMs)
+    this.#waitingObservers = new WaitingObservers(options)
     this.#role = new Follower(this.#replica, { leader: undefined, isStartup: true })
   }
 
@@ -171,7 +174,7 @@ export class Raft {
     return this.#role instanceof Leader ? this.#role.transferTo(target) : 'notLeader'
   }
 
-  /** Reports that the process of `leader` has exited, which bypasses the election timeout (R6). */
+  /** Reports that the process of `leader` seems to have exited, which skips the timeout (R6). */
   forgetLeader(leader: ReplicaKey, nowMs: number): void {
     this.#replica.nowMs = nowMs
     if (this.leader === leader) this.#follower?.forgetLeader()
@@ -300,6 +303,7 @@ export class Raft {
     const granted = handlePreVote(this.#replica, message, this.#role.hasLiveLeader)
     if (this.#role.hasLiveLeader) this.#handleObserve(message)
     if (granted) this.#maybeYieldToPreCandidate(message)
+    else this.#follower?.onPreVoteRejected(message)
   }
 
   /**
@@ -330,19 +334,28 @@ export class Raft {
   }
 
   #handleObserve(message: Message): void {
-    if (this.#role instanceof Leader) this.#role.addObserver(message.from)
-    else if (this.leader !== undefined) {
-      const redirect = { type: 'redirect', leader: this.leader } as const
-      this.#replica.sendImmediately(message.from, redirect, this.term)
+    if (this.#role instanceof Leader) {
+      this.#role.addObserver(message.from)
+      return
     }
+    this.#waitingObservers.add(message.from, this.#replica.nowMs)
+    if (this.leader === undefined) return
+    this.#replica.sendImmediately(
+      message.from,
+      { type: 'redirect', leader: this.leader },
+      this.term,
+    )
   }
 
   #become(transition: Transition): void {
     if (transition === undefined) return
     this.#role.end()
-    if (transition.to === 'leader')
-      this.#role = new Leader(this.#replica, transition.restoredElectors)
-    else if (transition.to === 'follower') {
+    if (transition.to === 'leader') {
+      const leader = new Leader(this.#replica, transition.restoredElectors)
+      for (const observer of this.#waitingObservers.take(this.#replica.nowMs))
+        leader.addObserver(observer)
+      this.#role = leader
+    } else if (transition.to === 'follower') {
       this.#role = new Follower(this.#replica, { leader: transition.leader })
     } else {
       const candidate = new Candidate(this.#replica, transition)

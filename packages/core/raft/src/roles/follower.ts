@@ -12,6 +12,7 @@ import type { ReplicaKey, Snapshot } from '../entry.ts'
 import type { Message, MessageOf } from '../messages.ts'
 import type { ReceivedChunk } from '../ready.ts'
 import type { Replica } from '../replica.ts'
+import { handlePreVote } from '../voting.ts'
 import type { RoleBehavior, Transition } from './role.ts'
 
 interface IncomingSnapshot {
@@ -28,6 +29,8 @@ export class Follower implements RoleBehavior {
   #electionDeadlineMs: number
   #observeDeadlineMs: number
   #nextContact = 0
+  /** The latest pre-vote that was rejected since the leader's last message. */
+  #rejectedPreVote: MessageOf<'preVote'> | undefined
   /** The last index known to match the leader's log, durable or not. */
   #matchedIndex = 0n
   #acknowledgedIndex = -1n
@@ -137,12 +140,25 @@ export class Follower implements RoleBehavior {
     this.#electionDeadlineMs = nowMs + preVoteTimeoutMs(options.random, options.electionBaseMs)
   }
 
-  /** Schedules a campaign, staggered by voter rank, after the leader's process has exited. */
+  onPreVoteRejected(message: MessageOf<'preVote'>): void {
+    this.#rejectedPreVote = message
+  }
+
+  /**
+   * Called after the leader's process has exited. A voter schedules a campaign, staggered by rank.
+   * An observer asks all candidates for the leader, so that the winner replicates to it at once.
+   */
   forgetLeader(): void {
-    const { membership, random, nowMs } = this.#context
+    const { membership, options, nowMs, self, isElectable } = this.#replica
     const candidates = membership.voters.filter((voter) => voter !== this.#leader)
-    const rank = Math.max(0, candidates.indexOf(this.#replica.self))
-    this.#electionDeadlineMs = nowMs + rankDelayMs(random, rank)
+    // A voter that noticed the exit sooner has been rejected. Responding again is safe, because the
+    // network may delay and duplicate a request.
+    const rejected = this.#rejectedPreVote
+    const isYielding = rejected !== undefined && handlePreVote(this.#replica, rejected, false)
+    const rank = Math.max(0, candidates.indexOf(self)) + Number(isYielding)
+    this.#electionDeadlineMs = nowMs + rankDelayMs(options.random, rank)
+    this.#observeDeadlineMs = nowMs + options.heartbeatMs
+    if (!isElectable) for (const voter of candidates) if (voter !== self) this.#observe(voter)
     this.#clearLeader()
   }
 
@@ -175,11 +191,6 @@ export class Follower implements RoleBehavior {
     this.#advanceMatchIndex(snapshot.index)
   }
 
-  get #context() {
-    const { membership, options, nowMs } = this.#replica
-    return { membership, random: options.random, nowMs }
-  }
-
   /** At startup, campaigns are staggered by voter rank. A single voter campaigns immediately. */
   #firstElectionMs(): number {
     const { membership, options, nowMs, self } = this.#replica
@@ -191,6 +202,7 @@ export class Follower implements RoleBehavior {
   #recordLeaderContact(leader: ReplicaKey): void {
     this.#leader = leader
     this.#lastContactMs = this.#replica.nowMs
+    this.#rejectedPreVote = undefined
     this.#replica.resetElectionBackoff()
     this.#electionDeadlineMs = this.#replica.nowMs + this.#replica.nextElectionTimeoutMs()
     this.#observeDeadlineMs = this.#replica.nowMs + this.#replica.contactTimeoutMs
