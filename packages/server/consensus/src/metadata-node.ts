@@ -264,6 +264,7 @@ export class MetadataNode implements AsyncDisposable {
         post: (to, frame) => this.#startedMember.links.post(to, frame),
         piggyback: (to, frame) => this.#startedMember.links.piggyback(to, frame),
         probe: (id) => this.#startedMember.links.handshake(id),
+        connectedPeers: () => this.#startedMember.links.connectedPeers,
         closedStreams: () => this.#startedMember.links.closedStreams,
         respondLocally: (state) => this.#events.session(state),
       },

@@ -231,8 +231,10 @@ export class BrokerLiveness {
    */
   onProcessExit(nodeId: NodeId, incarnationId: string, nowMs: number): void {
     const session = this.#sessions.get(nodeId)
+    if (session?.broker.incarnationId !== incarnationId) return
     // A broker that has reconnected since the probes is no longer suspected.
-    if (session?.broker.incarnationId === incarnationId && session.suspicion?.isClosed)
+    const { suspicion, closedMs } = session
+    if (suspicion !== undefined && (suspicion.isClosed || closedMs !== undefined))
       this.#fenceEarly(session, nowMs)
   }
 

@@ -29,6 +29,8 @@ class TestEnvironment {
   /** The proposed `quorumLeader` records. */
   readonly leaders: MetadataRecord[] = []
   onBatch: () => void = () => {}
+  /** The commit of the term's empty entry. */
+  firstCommit = Promise.resolve()
   logEnds: LogEnds | undefined
   rebalanceMs: number | undefined
 
@@ -53,9 +55,9 @@ class TestEnvironment {
   controller(): ActiveController {
     const { clock, cluster, types, rebalanceMs } = this
     const node = {
-      raft: { term: 7n, voters: [] } as unknown as RaftNode['raft'],
+      raft: { term: 7n, voters: [], log: { lastIndex: 0n } } as unknown as RaftNode['raft'],
       transferLeadership: () => undefined,
-      applied: async () => {},
+      applied: () => this.firstCommit,
       changeVoters: () => expect.unreachable(),
       get nextIndex() {
         return cluster.index + 1n
@@ -94,6 +96,7 @@ class TestEnvironment {
         respondLocally() {},
         appliedIndex: () => 0n,
         leadsMajority: () => true,
+        connectedPeers: () => [],
         closedStreams: () => [],
         probe: async () => 'lost' as const,
       },
@@ -112,6 +115,17 @@ it('writes a quorumLeader record before processing commands', async () => {
   expect(env.leaders).toEqual([{ type: 'quorumLeader', nodeId: 3, leaderEpoch: 7 }])
   expect(env.types).toEqual([])
   controller.stop()
+})
+
+it('proposes nothing before its term has a commit, and fails commands if it resigns first', async () => {
+  const env = new TestEnvironment()
+  env.firstCommit = new Promise(() => {})
+  const controller = env.controller()
+  const fencing = controller.submit(env.fence(1))
+  await env.clock.drive(env.clock.sleep(100))
+  controller.stop()
+  await expect(fencing).rejects.toMatchObject({ code: 'NOT_LEADER' })
+  expect([env.leaders, env.types]).toEqual([[], []])
 })
 
 it('removes a broker from its partitions, one batch per tick, before fencing it', async () => {

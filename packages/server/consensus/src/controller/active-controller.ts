@@ -98,6 +98,7 @@ export class ActiveController {
   /** Pending while a multi-batch decision is in progress. */
   #multiBatchDecision: Promise<void> | undefined
   #isStopped = false
+  readonly #stopped = Promise.withResolvers<void>()
 
   constructor(options: ActiveControllerOptions) {
     this.#options = options
@@ -162,6 +163,7 @@ export class ActiveController {
 
   stop(): void {
     this.#isStopped = true
+    this.#stopped.resolve()
     this.#sessions?.stop()
     this.#rebalance?.stop()
     this.#elections?.stop()
@@ -173,14 +175,14 @@ export class ActiveController {
 
   async #activate(): Promise<MetadataImage> {
     const { nodeId, node, clock, image: committed, bootstrapRecords } = this.#options
-    // After a rollback (most voters run on restored disks), a read barrier would never complete:
-    // restored voters confirm no read until this leader's first proposal is committed.
-    await (node.raft.isAfterRollback ? node.applied(node.raft.log.lastIndex) : node.readBarrier())
+    // The term's empty entry commits all earlier ones. Its commit also shows that a majority has
+    // followed this node since the election, for which a read barrier would take a round trip.
+    await Promise.race([node.applied(node.raft.log.lastIndex), this.#stopped.promise])
     this.#ensureActive()
     const image = cloneImage(committed)
     if (image.clusterId === '') await this.#propose(image, bootstrapRecords()).applied
-    // The rollback must be recorded by the term's first proposal. That proposal clears the voters'
-    // restored state, after which a later leader could no longer detect the rollback (rule H1).
+    // After a rollback, most voters run on restored disks. The term's first proposal must record
+    // it, because it clears their restored state, which a later leader would need (rule H1).
     if (node.raft.isAfterRollback) await this.#startHistory(image)
     const { term } = node.raft
     this.#propose(image, leaderRecords({ nodeId, term, nowMs: clock.now() }))

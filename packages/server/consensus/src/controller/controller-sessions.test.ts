@@ -1,8 +1,9 @@
 import { SimulatedClock } from '@naru/fakes'
 import { defaultTiming } from '@naru/metadata'
 import { TestCluster } from '@naru/metadata/testing'
-import { expect, it, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { ConsensusError } from '../errors.ts'
+import type { PeerHandshake } from '../peers/frame.ts'
 import { ControllerSessions, type ControllerSessionsOptions } from './controller-sessions.ts'
 
 function createSessions(clock: SimulatedClock, changes: Partial<ControllerSessionsOptions>) {
@@ -16,6 +17,7 @@ function createSessions(clock: SimulatedClock, changes: Partial<ControllerSessio
     respondLocally() {},
     appliedIndex: () => 0n,
     leadsMajority: () => true,
+    connectedPeers: () => [],
     closedStreams: () => [],
     probe: async () => 'lost' as const,
     submit: async () => ({ index: 0n, result: {} }),
@@ -59,4 +61,44 @@ it('retries rejected commands with backoff during a leadership transfer', async 
   expect(clock.monotonic()).toBeGreaterThanOrEqual(end)
   expect(submitCount).toBeGreaterThan(5)
   expect(submitCount).toBeLessThan(50)
+})
+
+describe('a new controller', () => {
+  const { image } = new TestCluster(1, 2)
+  const peer = { nodeId: 2, incarnationId: image.brokers.get(2)?.incarnationId } as PeerHandshake
+  const otherProcess = { ...peer, incarnationId: 'other' }
+
+  it.each([
+    ['has just exited', peer, 10, true],
+    ['refused connections a second ago', peer, 1_000, false],
+    ['has closed its stream', peer, undefined, false],
+    ['has replaced a process that exited', otherProcess, 10, false],
+  ])('decides without a probe whether to fence a broker that %s', (_, process, agoMs, isFenced) => {
+    const clock = new SimulatedClock()
+    const nowMs = clock.monotonic()
+    const exit = agoMs === undefined ? {} : { exitedMs: nowMs - agoMs }
+    const submit = vi.fn(async () => ({ index: 0n, result: {} }))
+    const closedStreams = () => [{ ...process, ...exit, closedMs: nowMs - (agoMs ?? 0) - 20 }]
+    createSessions(clock, { image, submit, closedStreams }).stop()
+    expect(submit).toHaveBeenCalledTimes(isFenced ? 1 : 0)
+  })
+
+  it.each([
+    ['the registered process', peer, false],
+    ['another process', otherProcess, true],
+  ])('probes a broker unless it has a link to it (link to %s)', async (_, process, isProbed) => {
+    const clock = new SimulatedClock()
+    const probe = vi.fn(async () => 'lost' as const)
+    const submit = vi.fn(async () => ({ index: 0n, result: {} }))
+    const sessions = createSessions(clock, {
+      image,
+      probe,
+      submit,
+      connectedPeers: () => [process],
+    })
+    await clock.drive(clock.sleep(100))
+    sessions.stop()
+    expect(probe.mock.calls.length > 0).toBe(isProbed)
+    expect(submit).not.toHaveBeenCalled()
+  })
 })

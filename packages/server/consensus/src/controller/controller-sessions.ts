@@ -37,6 +37,7 @@ export interface SessionPorts {
   readonly piggyback: (nodeId: number, frame: Frame) => void
   /** Connects to the node's address to identify the process listening there. */
   readonly probe: (nodeId: number) => Promise<PeerHandshake | LinkCloseReason>
+  readonly connectedPeers: () => Iterable<PeerHandshake>
   /** Includes the streams that closed before this node was elected. */
   readonly closedStreams: () => Iterable<ClosedStream>
   /** Delivers a heartbeat response to the broker in this process. */
@@ -73,8 +74,7 @@ export class ControllerSessions {
       onWake: () => clock.setImmediate(() => this.#tick()),
     })
     this.#liveness.activate(image.brokers.values(), clock.monotonic())
-    for (const stream of options.closedStreams())
-      this.#liveness.backdateClose(stream.nodeId, stream.incarnationId, stream.closedMs)
+    this.#adoptLinks()
     if (silentLeader !== undefined) this.#backdate(silentLeader)
     this.#processOutputs()
   }
@@ -138,6 +138,23 @@ export class ControllerSessions {
 
   get #nowMs(): number {
     return this.#timer.now()
+  }
+
+  /** Replaces the probes of a new controller with what this node's links have shown already. */
+  #adoptLinks(): void {
+    const { image, timing, connectedPeers, closedStreams } = this.#options
+    const nowMs = this.#nowMs
+    for (const { nodeId, incarnationId } of connectedPeers()) {
+      // A link to another incarnation may be half-open, and says nothing about the registered one.
+      if (image.brokers.get(nodeId)?.incarnationId === incarnationId)
+        this.#liveness.onHandshake(nodeId, incarnationId, nowMs)
+    }
+    for (const { nodeId, incarnationId, closedMs, exitedMs = -Infinity } of closedStreams()) {
+      this.#liveness.backdateClose(nodeId, incarnationId, closedMs)
+      // Older evidence may stem from a fault of the network that has ended.
+      if (nowMs - exitedMs < timing.heartbeatIntervalMs)
+        this.#liveness.onProcessExit(nodeId, incarnationId, nowMs)
+    }
   }
 
   /**

@@ -1,6 +1,13 @@
 /** Periodically connects to the configured seed addresses while no leader is known. */
 import type { Clock, Timer } from '@naru/base'
 
+/**
+ * After the loss of a leader, discovery waits for this fraction of its interval, because new
+ * connections would slow an election over the existing ones. If those are half-open, they are still
+ * replaced before the second pre-vote, which follows after a quarter or more.
+ */
+const electionGraceFraction = 1 / 8
+
 export interface LeaderDiscoveryOptions {
   readonly clock: Clock
   readonly intervalMs: number
@@ -11,6 +18,7 @@ export interface LeaderDiscoveryOptions {
 export class LeaderDiscovery {
   readonly #options: LeaderDiscoveryOptions
   #timer: Timer | undefined
+  #isFirstCheck = true
   #isStopped = false
 
   constructor(options: LeaderDiscoveryOptions) {
@@ -19,8 +27,13 @@ export class LeaderDiscovery {
 
   /** Starts or stops discovery according to `isNeeded`. */
   check(): void {
-    if (this.#isStopped || !this.#options.isNeeded()) this.#cancel()
-    else if (this.#timer === undefined) this.#poll()
+    const { isNeeded, intervalMs } = this.#options
+    const isStartup = this.#isFirstCheck
+    this.#isFirstCheck = false
+    if (this.#isStopped || !isNeeded()) this.#cancel()
+    else if (this.#timer !== undefined) return
+    else if (isStartup) this.#poll()
+    else this.#pollAfter(intervalMs * electionGraceFraction)
   }
 
   stop(): void {
@@ -29,11 +42,14 @@ export class LeaderDiscovery {
   }
 
   #poll(): void {
-    const { clock, intervalMs, contactSeeds } = this.#options
-    contactSeeds()
-    this.#timer = clock.setTimer(intervalMs, () => {
+    this.#options.contactSeeds()
+    this.#pollAfter(this.#options.intervalMs)
+  }
+
+  #pollAfter(delayMs: number): void {
+    this.#timer = this.#options.clock.setTimer(delayMs, () => {
       this.#timer = undefined
-      this.check()
+      if (this.#options.isNeeded()) this.#poll()
     })
   }
 

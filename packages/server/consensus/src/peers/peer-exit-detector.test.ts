@@ -19,16 +19,21 @@ const peer: PeerHandshake = {
 
 let clock: SimulatedClock
 let deathCount: number
+let likelyDeathCount: number
 let watch: PeerExitDetector
 let responses: (PeerHandshake | LinkCloseReason)[]
 
 beforeEach(() => {
   clock = new SimulatedClock()
   deathCount = 0
+  likelyDeathCount = 0
   responses = []
   watch = new PeerExitDetector({
     clock,
     handshake: async () => responses.shift() ?? 'lost',
+    onLikelyExit: () => {
+      likelyDeathCount++
+    },
     onExit: () => {
       deathCount++
     },
@@ -65,4 +70,13 @@ it('reports a peer dead after two refused connections', async () => {
 
 it('reports a peer dead when a different incarnation responds', async () => {
   expect(await deathsAfterClose('refused', { ...peer, incarnationId: 'j' })).toBe(1)
+})
+
+it.each([
+  [[peer], 0],
+  [['lost'], 0],
+  [['refused', peer], 1],
+] as const)('reports a likely exit only after a refused probe (%#)', async (results, expected) => {
+  expect(await deathsAfterClose('refused', ...results)).toBe(0)
+  expect(likelyDeathCount).toBe(expected)
 })

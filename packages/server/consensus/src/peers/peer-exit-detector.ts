@@ -16,6 +16,8 @@ export interface PeerExitDetectorOptions {
   readonly clock: Clock
   /** Identifies the process now listening at the peer's address. */
   readonly handshake: (peer: PeerHandshake) => Promise<PeerHandshake | LinkCloseReason>
+  /** The first probe was refused. `onExit` follows if the second one is too. */
+  readonly onLikelyExit: (peer: PeerHandshake) => void
   readonly onExit: (peer: PeerHandshake) => void
 }
 
@@ -33,12 +35,13 @@ export class PeerExitDetector {
   }
 
   #probe(peer: PeerHandshake, attempt: number): void {
-    const { clock, handshake, onExit } = this.#options
+    const { clock, handshake, onLikelyExit, onExit } = this.#options
     const delayMs = probeDelaysMs[attempt]
     if (delayMs === undefined) {
       onExit(peer)
       return
     }
+    if (attempt > 0) onLikelyExit(peer)
     clock.setTimer(delayMs, () => {
       void handshake(peer).then((outcome) => {
         const isConnected = typeof outcome === 'object'

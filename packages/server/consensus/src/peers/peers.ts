@@ -122,6 +122,13 @@ export class Peers implements AsyncDisposable {
     return this.#linkTo(nodeId) !== undefined
   }
 
+  /** Drops the frames for a node that is down for a moment, instead of connecting for them. */
+  backOff(nodeId: number): void {
+    const dialing = this.#dialStateOf(nodeId)
+    const untilMs = this.#options.clock.monotonic() + reconnectBackoff.initialMs
+    dialing.nextAttemptMs = Math.max(dialing.nextAttemptMs, untilMs)
+  }
+
   /** Opens a new link and resolves with the peer's handshake or the close reason. Never rejects. */
   handshake(address: Address, peer?: number): Promise<PeerHandshake | LinkCloseReason> {
     if (this.#isStopped) return Promise.resolve('lost')
@@ -194,8 +201,7 @@ export class Peers implements AsyncDisposable {
 
   #dial(nodeId: number, frame: Frame): void {
     const { clock, addressOf } = this.#options
-    const dialing = this.#dialing.get(nodeId) ?? newDialState()
-    this.#dialing.set(nodeId, dialing)
+    const dialing = this.#dialStateOf(nodeId)
     dialing.pending.add(frame)
     if (dialing.isConnecting) return
     const address = addressOf(nodeId, dialing.failures)
@@ -211,6 +217,10 @@ export class Peers implements AsyncDisposable {
       dialing.nextAttemptMs = clock.monotonic() + delayMs
       this.#drop(dialing)
     })
+  }
+
+  #dialStateOf(nodeId: number): DialState {
+    return this.#dialing.getOrInsertComputed(nodeId, newDialState)
   }
 
   #drop({ pending }: DialState): void {

@@ -40,6 +40,7 @@ async function twoNodes() {
         frame() {},
         handshake() {},
         down() {},
+        likelyExited() {},
         exited() {},
       },
     })

@@ -34,6 +34,8 @@ export interface LinksEvents {
   /** A peer completed the handshake. */
   handshake(peer: PeerHandshake): void
   down(peer: PeerHandshake, reason: LinkCloseReason): void
+  /** A peer has closed its last link and refused a new one. */
+  likelyExited(peer: PeerHandshake): void
   /** A peer process has definitely exited. */
   exited(peer: PeerHandshake): void
 }
@@ -41,6 +43,8 @@ export interface LinksEvents {
 /** The last stream to a peer process, which the peer's end has closed. */
 export interface ClosedStream extends Pick<PeerHandshake, 'nodeId' | 'incarnationId'> {
   readonly closedMs: number
+  /** When the exit of the process was confirmed, if it has been. */
+  readonly exitedMs?: number
 }
 
 export class QuorumLinks implements AsyncDisposable {
@@ -83,8 +87,9 @@ export class QuorumLinks implements AsyncDisposable {
     })
     this.#exitDetector = new PeerExitDetector({
       clock,
-      handshake: ({ nodeId }) => this.handshake(nodeId),
-      onExit: (peer) => events.exited(peer),
+      handshake: (peer) => this.#probe(peer),
+      onLikelyExit: (peer) => events.likelyExited(peer),
+      onExit: (peer) => this.#handleExit(peer),
     })
     this.#discovery = new LeaderDiscovery({
       clock,
@@ -198,6 +203,11 @@ export class QuorumLinks implements AsyncDisposable {
     for (const address of settings.bootstrapServers) void this.#peers.handshake(address)
   }
 
+  /** The latest handshake of each node with which a link is open. */
+  get connectedPeers(): Iterable<PeerHandshake> {
+    return this.#handshakes.values().filter(({ nodeId }) => this.#peers.isConnected(nodeId))
+  }
+
   /** The peers that have not reconnected since they closed their stream. */
   get closedStreams(): Iterable<ClosedStream> {
     return this.#closedStreams.values()
@@ -221,5 +231,20 @@ export class QuorumLinks implements AsyncDisposable {
     this.calls.onPeerDisconnected(peer)
     this.#exitDetector.onPeerDisconnected(peer, reason)
     this.#options.events.down(peer, reason)
+  }
+
+  /** Connecting is expensive, and a failover must not wait for attempts that are bound to fail. */
+  async #probe({ nodeId }: PeerHandshake): Promise<PeerHandshake | LinkCloseReason> {
+    const outcome = await this.handshake(nodeId)
+    if (outcome === 'refused') this.#peers.backOff(nodeId)
+    return outcome
+  }
+
+  #handleExit(peer: PeerHandshake): void {
+    const { clock, events } = this.#options
+    const stream = this.#closedStreams.get(peer.nodeId)
+    if (stream?.incarnationId === peer.incarnationId)
+      this.#closedStreams.set(peer.nodeId, { ...stream, exitedMs: clock.monotonic() })
+    events.exited(peer)
   }
 }

@@ -50,6 +50,7 @@ async function twoNodes(megabits = 1, seed = 1) {
         frame() {},
         handshake() {},
         down() {},
+        likelyExited() {},
         exited() {},
       },
     })

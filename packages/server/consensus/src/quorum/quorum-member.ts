@@ -65,7 +65,7 @@ export interface QuorumMemberOptions extends RestoreDetectorOptions {
   readonly onFatal: (error: unknown) => void
 }
 
-export interface QuorumEvents extends LinksEvents {
+export interface QuorumEvents extends Omit<LinksEvents, 'likelyExited'> {
   raft(event: RaftEvent): void
   /** Added to each heartbeat reply to the leader. */
   heartbeatPiggyback(): Frame
@@ -108,6 +108,9 @@ export class QuorumMember implements AsyncDisposable {
         },
         handshake: (peer) => events.handshake(peer),
         down: (peer, end) => events.down(peer, end),
+        // An election overlaps with the second probe. It needs a majority that has lost the leader,
+        // so other voters confirm the exit instead (rule R6).
+        likelyExited: (peer) => this.#node?.onPeerExit(replicaKey(peer)),
         exited: (peer) => {
           this.#node?.onPeerExit(replicaKey(peer))
           events.exited(peer)

@@ -280,7 +280,7 @@ export class RaftNode implements AsyncDisposable {
     this.#schedule()
   }
 
-  /** Reports that the peer's process has definitely exited. */
+  /** Reports that the peer's process has exited, or very likely has (R6). */
   onPeerExit(peer: ReplicaKey): void {
     if (this.#isStopped) return
     this.#raft.forgetLeader(peer, this.#nowMs)

@@ -74,8 +74,8 @@ export const clusterMutations: readonly Mutation[] = [
   {
     rule: 'a new controller applies all committed entries before handling commands',
     file: consensus('controller/active-controller'),
-    from: ' : node.readBarrier())',
-    to: ' : undefined)',
+    from: 'node.applied(node.raft.log.lastIndex), ',
+    to: 'undefined, ',
   },
   {
     rule: 'the controller image includes uncommitted records',
