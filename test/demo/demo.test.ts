@@ -67,6 +67,8 @@ it('kills the combined leader and controller without data loss, and cleans up', 
   expect(audit).toMatchObject(clean)
   expect(acknowledged).toBeGreaterThan(50)
   expect(rounds).toHaveLength(2)
+  for (const { killed, controllerMovedTo } of rounds)
+    expect([null, ...killed]).toContain(controllerMovedTo)
   for (const { killed, leader, fencedMs, electedMs, writtenMs, stallMs, recoveredMs } of rounds) {
     expect(killed).toHaveLength(1)
     expect(killed).not.toContain(leader)

@@ -6,6 +6,7 @@ import { pluralize } from '@naru/base'
 import { parts, quantile, styled, type View } from '@naru/cli-kit'
 import { type DemoReport, recordFields } from './demo-report.ts'
 import type { FailoverRound } from './failover-round.ts'
+import type { FailoverTarget } from './failover-target.ts'
 
 export interface FailoverReport extends DemoReport {
   readonly rounds: readonly FailoverRound[]
@@ -19,6 +20,7 @@ export const roundView: View<FailoverRound> = {
     { name: 'target', type: 'string', value: ({ target }) => target },
     { name: 'fault', type: 'string', in: 'json', value: ({ fault }) => fault },
     { name: 'killed', type: 'int32[]', value: ({ killed }) => killed },
+    { name: 'controllerMovedTo', type: 'int32', in: 'json', value: (row) => row.controllerMovedTo },
     { name: 'controller', type: 'int32', in: 'json', value: ({ controller }) => controller },
     { name: 'controllerMs', type: 'int32', in: 'json', value: ({ controllerMs }) => controllerMs },
     { name: 'fencedMs', type: 'int32', value: ({ fencedMs }) => fencedMs },
@@ -60,14 +62,23 @@ const faults = {
   pause: { failed: 'paused', signal: 'SIGSTOP', returned: 'resumed' },
 } as const
 
-export function faultLine({
+/** Why the demo moves the controller before a fault. */
+function reasonForMove(target: FailoverTarget): string {
+  if (target === 'leader') return 'so that it survives; --target both fails it too'
+  return `so that it is ${target === 'both' ? 'also' : 'not'} the partition leader`
+}
+
+export function faultLines({
   killed,
+  controllerMovedTo,
   target,
   fault,
-}: Pick<FailoverRound, 'killed' | 'target' | 'fault'>): string {
+}: Pick<FailoverRound, 'killed' | 'controllerMovedTo' | 'target' | 'fault'>): string {
   const { failed, signal } = faults[fault]
   const text = `✗ ${brokersText(killed)} ${failed}`
-  return stepLine({ ms: 0, text, detail: `${signal}; ${roles[target]}` })
+  const line = stepLine({ ms: 0, text, detail: `${signal}; ${roles[target]}` })
+  if (controllerMovedTo === undefined) return line
+  return `Moved the controller to broker ${controllerMovedTo}, ${reasonForMove(target)}\n\n${line}`
 }
 
 /** Formats the recovery steps in chronological order. */
@@ -116,5 +127,12 @@ export function stallSummary(rounds: readonly FailoverRound[]): string {
   const { median, max } = stalls(rounds)
   if (rounds.length === 1) return `\nwrite stall: ${median} ms\n`
   const count = pluralize(rounds.length, 'round')
-  return `\nwrite stall over ${count}: median ${median} ms, max ${max} ms\n`
+  return `\n${movesLine(rounds)}write stall over ${count}: median ${median} ms, max ${max} ms\n`
+}
+
+function movesLine(rounds: readonly FailoverRound[]): string {
+  const moves = rounds.filter(({ controllerMovedTo }) => controllerMovedTo !== undefined)
+  if (moves[0] === undefined) return ''
+  const reason = reasonForMove(moves[0].target)
+  return `controller moved before ${pluralize(moves.length, 'round')}, ${reason}\n`
 }

@@ -23,6 +23,8 @@ it('repeats a leadership transfer that times out, or that another voter wins', a
     },
   }
   const context = { client: { admin }, cluster: { nodeIds } } as unknown as DemoContext
-  expect(await selectVictims(context, 'both')).toEqual({ leader: 1, controller: 1, killed: [1] })
+  const victims = { leader: 1, controller: 1, killed: [1] }
+  expect(await selectVictims(context, 'both')).toEqual({ ...victims, controllerMovedTo: 1 })
   expect(controller).toBe(1)
+  expect(await selectVictims(context, 'both')).toEqual({ ...victims, controllerMovedTo: undefined })
 })

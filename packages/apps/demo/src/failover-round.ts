@@ -16,6 +16,8 @@ export interface FailoverRound {
   readonly fault: FailoverFault
   /** Node ids of the killed or paused brokers. */
   readonly killed: readonly number[]
+  /** The node that the demo made the controller before the fault; undefined if none. */
+  readonly controllerMovedTo: number | undefined
   /** The new quorum leader; undefined if unchanged. */
   readonly controller: number | undefined
   readonly controllerMs: number | undefined
@@ -40,15 +42,15 @@ const warmUpAcks = 10
 export async function runFailoverRound(
   context: DemoContext,
   { round, target, fault }: Pick<FailoverRound, 'round' | 'target' | 'fault'>,
-  onKilled: (killed: readonly number[]) => void,
+  onKilled: (victims: Pick<FailoverRound, 'killed' | 'controllerMovedTo'>) => void,
 ): Promise<FailoverRound> {
   const { load, events, topic } = context
   await load.waitForAcks(warmUpAcks)
-  const { leader, controller, killed } = await selectVictims(context, target)
+  const { leader, controller, killed, controllerMovedTo } = await selectVictims(context, target)
   const before = { acks: load.acknowledged.length - 1, events: events.count }
   const outage = await (fault === 'pause' ? pause : kill)(context, killed)
   const { atMs } = outage
-  onKilled(killed)
+  onKilled({ killed, controllerMovedTo })
   const names = `broker ${killed.join(', ')}`
   // After a full outage, writes cannot resume until the brokers restart.
   if (target === 'all') await outage.end()
@@ -62,6 +64,7 @@ export async function runFailoverRound(
     target,
     fault,
     killed,
+    controllerMovedTo,
     ...failoverTimeline(events.since(before.events), { atMs, killed, leader, controller, topic }),
     writtenMs: stall.endMs - atMs,
     stallMs: stall.durationMs,
@@ -103,12 +106,14 @@ async function pause(context: DemoContext, [nodeId]: readonly number[]): Promise
  * busy machine a transfer can time out, and an election can undo it or move the partition's leader,
  * so only the roles that the cluster reports afterwards count.
  */
-export function selectVictims(
+export async function selectVictims(
   { client, cluster, topic }: Pick<DemoContext, 'client' | 'cluster' | 'topic'>,
   target: FailoverTarget,
 ) {
   const { admin } = client
-  return waitFor(`a broker to have the role of --target ${target}`, async (reportProgress) => {
+  let isMoved = false
+  const subject = `a broker to have the role of --target ${target}`
+  const victims = await waitFor(subject, async (reportProgress) => {
     await checkInSync(client, cluster.nodeIds, reportProgress)
     const quorum = await admin.cluster.quorum()
     const leader = (await admin.describeTopic(topic)).partitions[0]?.leader ?? -1
@@ -124,6 +129,7 @@ export function selectVictims(
     }
     if (controller === quorum.leader)
       return { leader, controller, killed: [target === 'controller' ? controller : leader] }
+    isMoved = true
     await admin.cluster.transferLeader(controller).catch((error: unknown) => {
       // The voter is demoted, which ends when it has recovered from the load.
       const isDemoted = NaruError.is(error) && error.kafka?.name === 'INVALID_REQUEST'
@@ -131,6 +137,7 @@ export function selectVictims(
     })
     return undefined
   })
+  return { ...victims, controllerMovedTo: isMoved ? victims.controller : undefined }
 }
 
 function controllerOtherThan(leader: number, { leader: controller, voters }: QuorumView): number {

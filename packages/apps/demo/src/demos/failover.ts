@@ -6,7 +6,7 @@ import { runDemo } from '../demo-context.ts'
 import { finishReport, formatAudit, tableLine } from '../demo-report.ts'
 import {
   failoverView,
-  faultLine,
+  faultLines,
   roundView,
   stallSummary,
   timelineLines,
@@ -58,8 +58,8 @@ async function run(
     const rounds: FailoverRound[] = []
     for (let round = 1; round <= count; round++) {
       const showsTimeline = count === 1
-      const result = await runFailoverRound(context, { round, target, fault }, (killed) => {
-        if (showsTimeline) printProgress(faultLine({ killed, target, fault }))
+      const result = await runFailoverRound(context, { round, target, fault }, (victims) => {
+        if (showsTimeline) printProgress(faultLines({ ...victims, target, fault }))
       })
       printProgress(
         showsTimeline ? timelineLines(result) : tableLine(roundView, result, round === 1),
