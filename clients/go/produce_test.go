@@ -94,12 +94,12 @@ func TestBatching(t *testing.T) {
 	})
 	script(t, "keeps requests within the broker's limits", func(t *testing.T, c *cluster) {
 		for _, size := range []int{0, 200} {
-			for range 12_000 {
+			for range 70_000 {
 				c.ProduceAsync(t.Context(), naru.Record{Topic: "t", Value: make([]byte, size)}, nil)
 			}
-			for left := 12_000; left > 0; {
+			for left := 70_000; left > 0; {
 				request := c.accept().acknowledge().request()
-				equal(t, len(request.Records) <= 10_000 && proto.Size(request) < 1<<20, true)
+				equal(t, 3*len(request.Records) < 100_000 && proto.Size(request) < 1<<20, true)
 				left -= len(request.Records)
 			}
 		}

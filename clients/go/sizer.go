@@ -11,39 +11,56 @@ const (
 	maxRequestBytes = 4 << 20
 	// Brokers reject a request with over 100,000 elements, of which a record or header has up to 3.
 	maxRequestItems = 30_000
-	// A request is sized for at most this time, so that a slow link stays far from requestTimeout.
-	maxRequestTime = time.Second
+	// A broker reads no further ahead.
+	maxInFlightBytes = 8 << 20
+	// This keeps a slow link far from requestTimeout.
+	budgetTime = 2 * time.Second
 )
 
-// A sizer decides how many batches are merged into a request that the broker partitions.
+// A sizer decides how many batches are merged into a request that the broker partitions, and how
+// much of such requests is in flight. All sizes include the overheads of the buffer.
 //
 // Each partition stores one request's records per round trip, so the more partitions share a
 // request, the larger it must be. The sizer aims at maxBatchBytes for the partition with the largest
 // part, which leaves room below the default max.message.bytes of 1 MiB.
 type sizer struct {
-	bytes    int // 0 until a large request has had its response
+	// Both are 0 until a large request has had its response.
+	target int
+	budget int // what the stream completes in budgetTime
+
 	halvings int // of maxRequestBytes
 }
 
+// requestBytes rounds the target to the nearest number of full batches.
+func (s *sizer) requestBytes() int {
+	return min(s.target+maxBatchBytes/2, s.budget, int(maxRequestBytes)>>s.halvings)
+}
+
+// inFlightBytes admits a second request, and more only if the stream is fast. A backlog thus waits
+// in the buffer, where it can still be merged.
+func (s *sizer) inFlightBytes() int { return min(s.budget+maxBatchBytes*3/2, maxInFlightBytes) }
+
 // observe learns from a response that has as many records as its request.
 func (s *sizer) observe(r *request, response *narupb.ProduceResponse, elapsed time.Duration) {
-	size := r.batch.size
-	if r.isExplicit || size < maxBatchBytes/2 {
+	if r.isExplicit || r.batch.size < maxBatchBytes/2 {
 		return
 	}
 	// If the keys come in runs, or the topic's limit is low, rejections must not recur.
 	if r.batch.isMerged() && slices.ContainsFunc(response.Errors, isTooLarge) {
 		s.halvings++
 	}
-	parts := map[int32]int{}
-	largest := 1
+	parts, largest := map[int32]int{}, 0
 	for i, m := range response.Records {
 		part := parts[m.Partition] + r.entries[i].size()
 		parts[m.Partition], largest = part, max(largest, part)
 	}
-	bySpread := float64(maxBatchBytes) * float64(len(r.batch.data)) / float64(largest)
-	byTime := float64(r.bytesInFlight) * float64(maxRequestTime) / float64(max(elapsed, 1))
-	s.bytes = max(int(min(bySpread, byTime, float64(int(maxRequestBytes)>>s.halvings))), 1)
+	s.target = scale(r.batch.size, maxBatchBytes, int64(largest))
+	s.budget = scale(r.bytesInFlight, int64(budgetTime), int64(elapsed))
+}
+
+// scale multiplies a size by a fraction, up to the largest size that matters.
+func scale(size int, numerator, denominator int64) int {
+	return int(min(int64(size)*numerator/max(denominator, 1), maxInFlightBytes))
 }
 
 func isTooLarge(e *narupb.ProduceError) bool {

@@ -14,10 +14,6 @@ import (
 
 const (
 	maxInFlight = 16
-	// No further request is sent while this much is in flight, which is all that a broker reads ahead.
-	maxInFlightBytes = 8 << 20
-	// The same until the sizer has learned the right size, so that few requests are too small.
-	initialInFlightBytes = maxBatchBytes * 3 / 2
 	// The least time between a request and a following one that is not full.
 	partialInterval = 5 * time.Millisecond
 	// A broker limits its streams, so one without requests in flight is half-closed after this time.
@@ -162,8 +158,8 @@ func (w *writer) hasRoom() bool {
 		return true
 	}
 	limit := maxInFlightBytes
-	if w.sizer.bytes == 0 && !w.inFlight[0].isExplicit {
-		limit = initialInFlightBytes
+	if !w.inFlight[0].isExplicit {
+		limit = w.sizer.inFlightBytes()
 	}
 	return !w.isRecovering && len(w.inFlight) < maxInFlight && w.bytesInFlight() < limit
 }
@@ -211,7 +207,7 @@ func (w *writer) take(flush bool) (b *batch, hasMore bool) {
 	if w.isRetired {
 		return nil, false
 	}
-	taken, hasMore := w.client.buffer.take(w.queue, flush, w.sizer.bytes)
+	taken, hasMore := w.client.buffer.take(w.queue, flush, w.sizer.requestBytes())
 	if len(taken) > 0 {
 		b = mergeBatches(taken)
 		b.seal()
