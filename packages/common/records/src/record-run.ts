@@ -57,6 +57,14 @@ export class RecordRun {
     return this.baseOffset + BigInt(this.cell(index, 'offsetDelta'))
   }
 
+  /** Writes each record's distance from `baseOffset`, which must fit in 32 bits. */
+  copyOffsetDeltas(target: Int32Array, from: number, baseOffset: bigint): void {
+    const { rows, length } = this
+    const shift = Number(this.baseOffset - baseOffset) | 0
+    for (let index = 0; index < length; index++)
+      target[from + index] = ((rows[index * runRowSize] as number) + shift) | 0
+  }
+
   /** The number of records before `offset`. */
   indexOf(offset: bigint): number {
     const delta = Number(offset - this.baseOffset)
@@ -95,7 +103,8 @@ function readRows(reader: RecordReader, header: BatchHeader, count: number): Int
   const exactBase = hasOneTimestamp ? header.maxTimestamp : header.baseTimestamp
   const base = Number(exactBase)
   const maxExactDelta = Number.MAX_SAFE_INTEGER - Math.abs(base)
-  for (let row = 0; row < rows.length; row += runRowSize) {
+  for (let index = 0; index < count; index++) {
+    const row = index * runRowSize
     reader.next()
     const { from, to, valueEnd, isTombstone } = reader
     if (valueEnd >= to) throw new DecodeError(`Record at byte ${from} is truncated`)

@@ -25,6 +25,8 @@ const maxDecodedRecords = 16_384
 
 /** A merged chunk is complete at either limit. Each compressed batch keeps a buffer alive. */
 const mergeLimits = { bytes: 96 << 10, batches: 64 }
+/** Runs cost so little to decode that the work per chunk would dominate. */
+const runMergeLimits = { bytes: 384 << 10, batches: 256 }
 
 /** At least one record, all of one leader epoch. */
 export interface Chunk<K = Buffer, V = Buffer> {
@@ -87,6 +89,7 @@ export function* decodeMergedChunks(
 ): Generator<Chunk, undefined> {
   // The caller's position must not pass the records that are held back for merging.
   const ahead = { ...position }
+  const limits = options.asRuns ? runMergeLimits : mergeLimits
   let held: Chunk[] = []
   let heldBytes = 0
   function* flush(): Generator<Chunk> {
@@ -102,7 +105,7 @@ export function* decodeMergedChunks(
       if (chunk.leaderEpoch !== held[0]?.leaderEpoch) yield* flush()
       held.push(chunk)
       heldBytes += approximateBytes(chunk.records)
-      if (heldBytes >= mergeLimits.bytes || held.length >= mergeLimits.batches) yield* flush()
+      if (heldBytes >= limits.bytes || held.length >= limits.batches) yield* flush()
     }
   } catch (error) {
     yield* flush()

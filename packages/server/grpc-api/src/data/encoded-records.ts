@@ -6,9 +6,9 @@ import { runSliced } from '@naru/async'
 import { firstIndexWhere, type TimeSlicer } from '@naru/base'
 import type { Result } from '@naru/model'
 import type { RecordFormat } from '@naru/proto/v1'
-import { type RecordRun, runColumns, runRowSize } from '@naru/records'
+import type { RecordRun } from '@naru/records'
 import { invalidField } from '../calls/rejection.ts'
-import { indexRowBytes, type PackedRecords, packRuns, slicePacked } from './packed-records.ts'
+import { indexRowBytes, type PackedRecords, packRuns } from './packed-records.ts'
 import { writeRecordMessages } from './record-messages.ts'
 
 /** The fields of a response that carry its records. One of them is set. */
@@ -89,8 +89,8 @@ export async function encodeRuns(
   const offsetDeltas = offsetDeltasOf(runs, firstOffset)
   const { length } = offsetDeltas
   if (isPacked) {
-    const { packed, ends } = packRuns(runs, firstOffset, offsetDeltas)
-    const slice = (from = 0, to = length) => ({ packed: slicePacked(packed, ends, from, to) })
+    const packed = packRuns(runs, firstOffset, offsetDeltas)
+    const slice = (from = 0, to = length) => ({ packed: packed(from, to) })
     return { firstOffset, offsetDeltas, slice }
   }
   const { bytes, ends } = await runSliced(writeRecordMessages(runs, length, recordsField), slicer)
@@ -107,10 +107,9 @@ function sizeOf(run: RecordRun, count: number): number {
 function offsetDeltasOf(runs: readonly RecordRun[], firstOffset: bigint): Int32Array {
   const deltas = new Int32Array(runs.reduce((sum, { length }) => sum + length, 0))
   let position = 0
-  for (const { baseOffset, rows } of runs) {
-    const base = Number(baseOffset - firstOffset)
-    for (let row = runColumns.offsetDelta; row < rows.length; row += runRowSize)
-      deltas[position++] = base + (rows[row] as number)
+  for (const run of runs) {
+    run.copyOffsetDeltas(deltas, position, firstOffset)
+    position += run.length
   }
   return deltas
 }

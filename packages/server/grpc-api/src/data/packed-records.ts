@@ -7,77 +7,77 @@ export interface PackedRecords {
   readonly data: readonly [Buffer]
 }
 
-export const indexRowBytes = 32
-/** The byte positions in a row of the index. */
-const cells = {
-  offsetDelta: 0,
-  keyStart: 4,
-  keyEnd: 8,
-  valueStart: 12,
-  valueEnd: 16,
-  headersStart: 20,
-  timestampLow: 24,
-  timestampHigh: 28,
-} as const
+/** A row has the offset delta, five positions, and the halves of the timestamp. */
+const rowSize = 8
+export const indexRowBytes = 4 * rowSize
+const isLittleEndian = Buffer.from(Uint16Array.of(1).buffer)[0] === 1
 
-/** `ends` has the position in `data` after each record. */
+/** Copies the records. Returns a function for those from index `from` up to `to`, exclusive. */
 export function packRuns(
   runs: readonly RecordRun[],
   baseOffset: bigint,
   offsetDeltas: Int32Array,
-): { packed: PackedRecords; ends: Int32Array } {
-  const index = Buffer.allocUnsafe(offsetDeltas.length * indexRowBytes)
-  const view = viewOf(index)
-  const ends = new Int32Array(offsetDeltas.length)
+): (from: number, to: number) => PackedRecords {
+  const index = new Int32Array(offsetDeltas.length * rowSize)
+  const starts = new Int32Array(offsetDeltas.length + 1)
   let count = 0
-  for (const { rows } of runs) {
-    const shift = (ends[count - 1] ?? 0) - (rows[runColumns.start] as number)
-    for (let row = 0; row < rows.length; row += runRowSize, count++) {
-      const at = count * indexRowBytes
-      view.setInt32(at + cells.offsetDelta, offsetDeltas[count] as number, true)
-      // The five positions are adjacent, and in the same order, in both rows.
-      for (let cell = 0; cell < 5; cell++) {
-        const position = rows[row + runColumns.keyStart + cell] as number
-        view.setInt32(at + cells.keyStart + 4 * cell, shifted(position, shift), true)
-      }
-      view.setInt32(at + cells.timestampLow, rows[row + runColumns.timestampLow] as number, true)
-      view.setInt32(at + cells.timestampHigh, rows[row + runColumns.timestampHigh] as number, true)
-      ends[count] = (rows[row + runColumns.end] as number) + shift
-    }
+  for (const run of runs) {
+    writeRows(run.rows, count, index, starts, offsetDeltas)
+    count += run.length
   }
   const data = Buffer.concat(runs.map(({ bytes }) => bytes))
-  return { packed: { baseOffset, index: [index], data: [data] }, ends }
+  return (from, to) => {
+    const rows = index.subarray(from * rowSize, to * rowSize)
+    const firstDelta = offsetDeltas[from] as number
+    const start = starts[from] as number
+    return {
+      baseOffset: baseOffset + BigInt(firstDelta),
+      index: [bytesOf(from === 0 ? rows : rebased(rows, firstDelta, start))],
+      data: [data.subarray(start, starts[to])],
+    }
+  }
 }
 
-/** The records from index `from` up to `to`, exclusive. */
-export function slicePacked(
-  { baseOffset, index: [whole], data: [data] }: PackedRecords,
-  ends: Int32Array,
-  from: number,
-  to: number,
-): PackedRecords {
-  const rows = whole.subarray(from * indexRowBytes, to * indexRowBytes)
-  if (from === 0) return { baseOffset, index: [rows], data: [data.subarray(0, ends[to - 1])] }
-  const index = Buffer.from(rows)
-  const view = viewOf(index)
-  const firstDelta = view.getInt32(cells.offsetDelta, true)
-  const start = ends[from - 1] as number
-  for (let at = 0; at < index.length; at += indexRowBytes) {
-    view.setInt32(at, view.getInt32(at, true) - firstDelta, true)
-    for (let cell = at + cells.keyStart; cell <= at + cells.headersStart; cell += 4)
-      view.setInt32(cell, shifted(view.getInt32(cell, true), -start), true)
+/** Appends the rows of a run to `index`, which has `first` rows, and their ends to `starts`. */
+function writeRows(
+  rows: Int32Array,
+  first: number,
+  index: Int32Array,
+  starts: Int32Array,
+  offsetDeltas: Int32Array,
+): void {
+  const { start, end, keyStart, keyEnd, valueStart, valueEnd, headersStart } = runColumns
+  const { timestampLow, timestampHigh } = runColumns
+  const shift = (starts[first] as number) - (rows[start] as number)
+  for (let row = 0, record = first; row < rows.length; row += runRowSize, record++) {
+    const at = record * rowSize
+    index[at] = offsetDeltas[record] as number
+    index[at + 1] = shifted(rows[row + keyStart] as number, shift)
+    index[at + 2] = shifted(rows[row + keyEnd] as number, shift)
+    index[at + 3] = shifted(rows[row + valueStart] as number, shift)
+    index[at + 4] = shifted(rows[row + valueEnd] as number, shift)
+    index[at + 5] = shifted(rows[row + headersStart] as number, shift)
+    index[at + 6] = rows[row + timestampLow] as number
+    index[at + 7] = rows[row + timestampHigh] as number
+    starts[record + 1] = (rows[row + end] as number) + shift
   }
-  return {
-    baseOffset: baseOffset + BigInt(firstDelta),
-    index: [index],
-    data: [data.subarray(start, ends[to - 1])],
+}
+
+/** A copy in which the first record has the offset delta 0, and starts the data. */
+function rebased(rows: Int32Array, firstDelta: number, start: number): Int32Array {
+  const copy = rows.slice()
+  for (let at = 0; at < copy.length; at += rowSize) {
+    copy[at] = (copy[at] as number) - firstDelta
+    for (let cell = at + 1; cell <= at + 5; cell++) copy[cell] = shifted(copy[cell] as number, -start)
   }
+  return copy
 }
 
 function shifted(position: number, shift: number): number {
   return position < 0 ? position : position + shift
 }
 
-function viewOf({ buffer, byteOffset, length }: Buffer): DataView {
-  return new DataView(buffer, byteOffset, length)
+function bytesOf({ buffer, byteOffset, byteLength }: Int32Array): Buffer {
+  const bytes = Buffer.from(buffer, byteOffset, byteLength)
+  return isLittleEndian ? bytes : Buffer.from(bytes).swap32()
 }

@@ -38,6 +38,8 @@ const targetMs = 1_000
 const initialRecords = 16
 /** Keeps a few records that happen to be quick from opening the window wide. */
 const maxGrowth = 4
+/** Messages can be larger than those of `Tail`, because the window adapts them to a slow client. */
+const messagesPerWindow = 8
 /** The bookkeeping that is counted for each batch. */
 const batchOverheadBytes = 1_024
 
@@ -143,10 +145,11 @@ export class SendWindow {
   /** What `add` accepts. A record that is too large for the queue waits until it can be sent. */
   get room(): EncodeLimits {
     const { isStarved } = this
+    const maxMessageBytes = Math.max(messageBytes, this.#limits.windowBytes / messagesPerWindow)
     const queueRoom = this.#shareOf(this.#limits.queueBytes) - this.#queuedBytes
     return {
       maxRecords: isStarved ? this.#freeRecords : queueRoom / recordOverheadBytes,
-      maxBytes: Math.min(messageBytes, isStarved ? this.#freeBytes : queueRoom),
+      maxBytes: Math.min(maxMessageBytes, isStarved ? this.#freeBytes : queueRoom),
       allowsOversized: isStarved,
     }
   }
