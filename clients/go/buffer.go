@@ -103,32 +103,19 @@ func (q *topicQueue) batchFor(to route, size int) *batch {
 	return b
 }
 
-// take removes the first batch of a queue if it is due, and those that can be merged with it up to a
-// size. With flush, all waiting batches become due.
-func (buf *buffer) take(q *topicQueue, flush bool, maxSize int) (taken []*batch, hasMore bool) {
+// take removes the first batch of a queue if it is due, and those that can be merged with it. With
+// flush, all waiting batches become due.
+func (buf *buffer) take(q *topicQueue, flush bool, s *sizer) (taken []*batch, hasMore bool) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	if flush {
 		q.due = len(q.waiting)
 	}
-	count := min(q.due, max(mergeable(q.waiting[:q.due], maxSize), 1))
+	count := min(q.due, max(s.mergeable(q.waiting[:q.due]), 1))
 	taken = slices.Clone(q.waiting[:count])
 	clear(q.waiting[:count])
 	q.waiting, q.due = q.waiting[count:], q.due-count
 	return taken, len(q.waiting) > 0
-}
-
-// mergeable counts the first batches that fit in one request. A large record stays alone, because
-// its partition may reject it.
-func mergeable(batches []*batch, maxSize int) int {
-	var size, items int
-	for i, b := range batches {
-		size, items = size+b.size, items+b.items
-		if b.isExplicit || b.size > maxBatchBytes || size > maxSize || items > maxRequestItems {
-			return i
-		}
-	}
-	return len(batches)
 }
 
 // retire removes a topic's queue if it is empty. A later record then starts a new writer.

@@ -18,22 +18,32 @@ const (
 )
 
 // A sizer decides how many batches are merged into a request that the broker partitions, and how
-// much of such requests is in flight. All sizes include the overheads of the buffer.
+// much of such requests is in flight.
 //
 // Each partition stores one request's records per round trip, so the more partitions share a
 // request, the larger it must be. The sizer aims at maxBatchBytes for the partition with the largest
 // part, which leaves room below the default max.message.bytes of 1 MiB.
 type sizer struct {
 	// Both are 0 until a large request has had its response.
-	target int
-	budget int // what the stream completes in budgetTime
+	target int // of a request's data
+	budget int // the size of the batches that the stream completes in budgetTime
 
 	halvings int // of maxRequestBytes
 }
 
-// requestBytes rounds the target to the nearest number of full batches.
-func (s *sizer) requestBytes() int {
-	return min(s.target+maxBatchBytes/2, s.budget, int(maxRequestBytes)>>s.halvings)
+// mergeable counts the first batches that come nearest to the target. A large record stays alone,
+// because its partition may reject it.
+func (s *sizer) mergeable(batches []*batch) int {
+	maxSize := min(s.budget, maxRequestBytes>>s.halvings)
+	var size, items, dataBytes int
+	for i, b := range batches {
+		size, items, dataBytes = size+b.size, items+b.items, dataBytes+len(b.data)
+		isBeyond := size > maxSize || items > maxRequestItems || dataBytes-len(b.data)/2 > s.target
+		if isBeyond || b.isExplicit || b.size > maxBatchBytes {
+			return i
+		}
+	}
+	return len(batches)
 }
 
 // inFlightBytes admits a second request, and more only if the stream is fast. A backlog thus waits
@@ -54,7 +64,7 @@ func (s *sizer) observe(r *request, response *narupb.ProduceResponse, elapsed ti
 		part := parts[m.Partition] + r.entries[i].size()
 		parts[m.Partition], largest = part, max(largest, part)
 	}
-	s.target = scale(r.batch.size, maxBatchBytes, int64(largest))
+	s.target = scale(len(r.batch.data), maxBatchBytes, int64(largest))
 	s.budget = scale(r.bytesInFlight, int64(budgetTime), int64(elapsed))
 }
 

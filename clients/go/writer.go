@@ -207,7 +207,7 @@ func (w *writer) take(flush bool) (b *batch, hasMore bool) {
 	if w.isRetired {
 		return nil, false
 	}
-	taken, hasMore := w.client.buffer.take(w.queue, flush, w.sizer.requestBytes())
+	taken, hasMore := w.client.buffer.take(w.queue, flush, &w.sizer)
 	if len(taken) > 0 {
 		b = mergeBatches(taken)
 		b.seal()
