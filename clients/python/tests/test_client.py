@@ -75,6 +75,7 @@ class ClientTest(ScriptedTest):
         cases: dict[str, dict[str, Any]] = {
             "host:port": {"addresses": "http://a:1"},
             "requires TLS": {"token": "t"},
+            "compression must be one of": {"compression": "brotli"},
             "together": {"username": "u"},
             "got both": {"username": "u", "password": "p", "token": "t"},
         }

@@ -4,7 +4,8 @@ import random
 import unittest
 from collections import deque
 
-from naru._member import Member
+from naru._member import Cursor, Member
+from naru._records import Record
 from naru.v1.consumer_pb2 import ConsumeRequest, ConsumeResponse
 
 PARTITIONS = range(3)
@@ -46,6 +47,28 @@ class ModelBroker:
         return [{"topic": "t", "partition": p, "offset": self.committed[p]} for p in PARTITIONS]
 
 
+class Loop:
+    """Uses a member as the application's loop over a consumer does."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._cursor: Cursor | None = None
+
+    def take(self, count: int) -> list[Record]:
+        records = self._member.take(count)
+        self._cursor = self._member.open_cursor() if records and count == 1 else None
+        return records
+
+    def may_advance(self, now: float) -> bool:
+        return self._cursor is not None and now < self._cursor.ends_at
+
+    def advance(self) -> Record | None:
+        assert self._cursor is not None
+        if record := next(self._cursor.records, None):
+            self._cursor.index += 1
+        return record
+
+
 class MemberTest(unittest.TestCase):
     def test_hands_out_each_record_once_and_commits_only_finished_ones(self) -> None:
         for seed in range(100):
@@ -56,8 +79,10 @@ class MemberTest(unittest.TestCase):
         broker, member = ModelBroker(), Member()
         member.attach(broker.requests.append)
         taken, finished = [0 for _ in PARTITIONS], [0 for _ in PARTITIONS]
+        # The loop has no lock, so anything can happen between its check and its step.
+        loop, has_checked = Loop(member), False
         for step in range(100_000):
-            now, luck = step / 100, rng.random()
+            now, luck = step / 1000, rng.random()
             if luck < 0.15:
                 broker.deliver(rng.choice(PARTITIONS), rng.randint(1, 8))
             elif luck < 0.5 and broker.frames:
@@ -65,14 +90,16 @@ class MemberTest(unittest.TestCase):
             elif luck < 0.65 and broker.requests:
                 broker.handle(broker.requests.popleft())
             elif luck < 0.8 and not member.taken:
-                for record in member.take(rng.choice([1, 1, 3, 20])):
+                for record in loop.take(rng.choice([1, 1, 3, 20])):
                     self.assertEqual(record.offset, taken[record.partition])
                     taken[record.partition] += 1
-            elif 0.65 <= luck < 0.8 and (following := member.advance(now)):
-                finished = taken.copy()
-                self.assertEqual(following.offset, taken[following.partition])
-                taken[following.partition] += 1
-            elif 0.8 <= luck < 0.9:
+            elif 0.65 <= luck < 0.8:
+                if has_checked and (following := loop.advance()):
+                    finished = taken.copy()
+                    self.assertEqual(following.offset, taken[following.partition])
+                    taken[following.partition] += 1
+                has_checked = loop.may_advance(now)
+            elif 0.8 <= luck < 0.9 and not has_checked:
                 member.finish(now)
                 finished = taken.copy()
             elif 0.9 <= luck < 0.94:
@@ -81,6 +108,7 @@ class MemberTest(unittest.TestCase):
                 member.detach()
                 broker.restart()
                 member.attach(broker.requests.append)
+            member.catch_up()
             for p in PARTITIONS:
                 self.assertLessEqual(broker.processed[p], finished[p])
                 if ("t", p) not in member.unconfirmed:
@@ -103,7 +131,7 @@ class MemberTest(unittest.TestCase):
         requests, expected = list[ConsumeRequest](), list[ConsumeRequest]()
         member.attach(requests.append)
         reference.attach(expected.append)
-        advances = 0
+        loop, advances = Loop(member), 0
         for step in range(500):
             now, luck, partition = step / 200, rng.random(), rng.choice(PARTITIONS)
             name = {"topic": "t", "partition": partition}
@@ -126,15 +154,18 @@ class MemberTest(unittest.TestCase):
             elif luck < 0.5 and member.notices:
                 member.finish_notice()
                 reference.finish_notice()
-            elif record := member.advance(now):
+            elif loop.may_advance(now) and (record := loop.advance()):
                 advances += 1
                 reference.finish(now)
                 self.assertEqual([record], reference.take(1))
             else:
                 member.finish(now)
                 reference.finish(now)
-                self.assertEqual(member.take(1), reference.take(1))
+                self.assertEqual(loop.take(1), reference.take(1))
             self.assertEqual(requests, expected)
+            if rng.random() < 0.5:
+                continue
+            member.catch_up()
             self.assertEqual(member.unconfirmed, reference.unconfirmed)
             count = rng.randint(1, 20)
             self.assertEqual(member.is_ready(count), reference.is_ready(count))

@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 
 from grpc import StatusCode
 
+from naru import _encoding
 from naru._errors import Error, TransientError
 from naru._outbox import Entry, Outbox
-from naru.v1.producer_pb2 import ProduceRequest, ProduceResponse
+from naru.v1.producer_pb2 import COMPRESSION_NONE, ProduceRequest, ProduceResponse
 
 PARTITIONS = 3
 BROKEN = TransientError("the connection is broken", StatusCode.UNAVAILABLE)
@@ -22,7 +23,10 @@ class ModelStream:
 
     requests: deque[ProduceRequest] = field(default_factory=deque)
     responses: deque[ProduceResponse | Error] = field(default_factory=deque)
-    has_failed: bool = False
+    failed_partitions: set[int] = field(default_factory=set)
+    # The status of the first failure. The stream ends after the requests that it has started.
+    failure: Error | None = None
+    has_ended: bool = False
 
 
 class ModelBroker:
@@ -35,17 +39,24 @@ class ModelBroker:
         self._keys: dict[tuple[str, int], tuple[list[int], int]] = {}
 
     def step(self, stream: ModelStream) -> None:
-        if stream.has_failed or not stream.requests:
+        if stream.failure and not stream.has_ended and self._rng.random() < 0.3:
+            stream.has_ended = True
+            stream.responses.append(stream.failure)
+        if stream.has_ended or not stream.requests:
             return
         request = stream.requests.popleft()
         response = ProduceResponse(records=[{"partition": int(r.key)} for r in request.records])
         for partition in {record.partition for record in response.records}:
-            self._write(request, partition, response)
+            if partition in stream.failed_partitions:
+                reason = "OPERATION_NOT_ATTEMPTED"
+                response.errors.add(partition=partition, reason=reason, is_retriable=True)
+            else:
+                self._write(request, partition, response)
         stream.responses.append(response)
-        if response.errors:
-            stream.has_failed = True
+        stream.failed_partitions |= {error.partition for error in response.errors}
+        if response.errors and not stream.failure:
             is_retriable = any(error.is_retriable for error in response.errors)
-            stream.responses.append(BROKEN if is_retriable else REJECTED)
+            stream.failure = BROKEN if is_retriable else REJECTED
 
     def _write(self, request: ProduceRequest, partition: int, response: ProduceResponse) -> None:
         indexes = [i for i, record in enumerate(request.records) if int(record.key) == partition]
@@ -75,8 +86,12 @@ class ModelBroker:
 
 
 def entry_of(value: int, partition: int, *, is_explicit: bool = False) -> Entry:
-    fields = (b"%d" % partition, b"%d" % value, None, None)
-    return Entry(partition if is_explicit else None, fields, 64)
+    explicit = partition if is_explicit else None
+    return _encoding.entry_of(b"%d" % value, b"%d" % partition, (), explicit, None)
+
+
+def take_requests(outbox: Outbox, now: float) -> list[ProduceRequest]:
+    return [ProduceRequest.FromString(request) for request in outbox.take_requests(now)]
 
 
 class OutboxTest(unittest.TestCase):
@@ -89,7 +104,7 @@ class OutboxTest(unittest.TestCase):
 
     def simulate(self, seed: int) -> int:
         rng = random.Random(seed)
-        broker, outbox, streams = ModelBroker(rng), Outbox("t"), [ModelStream()]
+        broker, outbox, streams = ModelBroker(rng), Outbox("t", COMPRESSION_NONE), [ModelStream()]
         changes_limit, explicit_share = seed % 3 == 0, rng.choice([0, 0.5, 1])
         values = [-n if rng.random() < 0.05 else n for n in range(1, 81)]
         entries: list[Entry] = []
@@ -118,7 +133,7 @@ class OutboxTest(unittest.TestCase):
                 outbox.end_stream(ending)
                 streams.append(ModelStream())
                 in_flight = 0
-            for request in outbox.take_requests(now):
+            for request in take_requests(outbox, now):
                 streams[-1].requests.append(request)
                 in_flight += 1
             most_in_flight = max(most_in_flight, in_flight)
@@ -131,8 +146,9 @@ class OutboxTest(unittest.TestCase):
             self.assertEqual(log, sorted(set(log)))
         stored = {value for log in broker.logs for value in log}
         for value, entry in zip(values, entries, strict=True):
-            if isinstance(entry.outcome, tuple):
-                self.assertEqual(broker.logs[entry.outcome[0]][entry.outcome[1]], value)
+            if isinstance(entry.outcome, ProduceResponse):
+                partition, offset = entry.location()
+                self.assertEqual(broker.logs[partition][offset], value)
             else:
                 # A valid record fails only if a limit has changed after a lost response.
                 self.assertTrue(value < 0 or changes_limit, value)
@@ -140,13 +156,42 @@ class OutboxTest(unittest.TestCase):
         return most_in_flight
 
     def test_does_not_wait_for_a_distant_broker_but_batches_behind_a_late_response(self) -> None:
-        outbox = Outbox("t")
+        outbox = Outbox("t", COMPRESSION_NONE)
 
         def sent_at(now: float) -> list[int]:
             outbox.add(entry_of(1, 0))
-            return [len(request.records) for request in outbox.take_requests(now)]
+            return [len(request.records) for request in take_requests(outbox, now)]
 
         self.assertEqual([sent_at(now) for now in (0, 0.01)], [[1], []])
         outbox.apply(ProduceResponse(records=[{}]), 0.06)
         self.assertEqual([sent_at(now) for now in (0.06, 0.061, 0.07, 0.13)], [[2], [], [2], [1]])
         self.assertEqual([sent_at(now) for now in (0.14, 0.15)], [[], []])
+
+
+class SizeTest(unittest.TestCase):
+    def largest_request(
+        self, partitions: int, value: bytes, *, is_keyed: bool = True, round_trip: float = 0.01
+    ) -> ProduceRequest:
+        """Return the first request of a backlog, after keyed records have spread evenly."""
+        outbox, rng = Outbox("t", COMPRESSION_NONE), random.Random(1)
+        for _ in range(400):
+            outbox.add(_encoding.entry_of(bytes(1000), b"k", (), None, None))
+        [request] = take_requests(outbox, 0)
+        records = [{"partition": rng.randrange(partitions)} for _ in request.records]
+        outbox.apply(ProduceResponse(records=records), round_trip)
+        while len(outbox.batches) < 3:
+            outbox.add(_encoding.entry_of(value, b"k" if is_keyed else None, (), None, None))
+        return take_requests(outbox, round_trip)[0]
+
+    def test_grows_a_request_with_the_partitions_that_share_it(self) -> None:
+        for partitions, least, most in ((1, 450, 512), (4, 1200, 2048), (200, 3800, 4096)):
+            size = self.largest_request(partitions, bytes(1000)).ByteSize() / 1024
+            self.assertTrue(least <= size <= most, (partitions, size))
+
+    def test_limits_the_number_of_small_records(self) -> None:
+        self.assertEqual(len(self.largest_request(200, b"").records), 30_000)
+
+    def test_does_not_grow_for_records_without_keys_or_on_a_slow_link(self) -> None:
+        keyless = self.largest_request(200, bytes(1000), is_keyed=False)
+        slow = self.largest_request(200, bytes(1000), round_trip=2)
+        self.assertLessEqual(max(keyless.ByteSize(), slow.ByteSize()), 512 * 1024)

@@ -9,6 +9,7 @@ from scripted import TIMEOUT, Call, ScriptedTest
 
 import naru
 from naru._producer import _Sender
+from naru.v1.producer_pb2 import COMPRESSION_ZSTD
 
 
 def acknowledge(call: Call) -> list[bytes]:
@@ -48,6 +49,14 @@ class ProducerTest(ScriptedTest):
         }
         self.assertEqual(request, type(request)(topic="t", partition=0, records=[record]))
 
+    def test_asks_for_its_compression(self) -> None:
+        with naru.Client(self.address, compression="zstd") as client:
+            client.produce("t", "a")
+            call = self.accept()
+            request = call.receive()
+            call.send(records=[{}])
+        self.assertEqual(request.compression, COMPRESSION_ZSTD)
+
     def test_retries_a_request_unchanged_before_it_sends_the_next(self) -> None:
         self.client.produce("t", "a")
         codes = (
@@ -68,10 +77,10 @@ class ProducerTest(ScriptedTest):
     def test_limits_batches_and_sends_full_ones_without_waiting(self) -> None:
         self.queue("a", "b" * 600_000, *[""] * 10_001)
         sizes = [len(self.call.receive().records) for _ in range(3)]
-        self.assertEqual(sizes, [1, 1, 8_192])
+        self.assertEqual(sizes, [1, 1, 7_943])
         for size in sizes:
             self.call.send(records=[{}] * size)
-        self.assertEqual(len(acknowledge(self.call)), 1_809)
+        self.assertEqual(len(acknowledge(self.call)), 2_058)
         self.client.flush()
 
     def test_keeps_a_request_below_the_limit_of_elements(self) -> None:
@@ -121,6 +130,18 @@ class ProducerTest(ScriptedTest):
             self.assertEqual(acknowledge(call), [value])
             call.expect_half_close()
             future.result(TIMEOUT)
+
+    def test_keeps_an_idle_stream_for_the_next_write_until_the_program_exits(self) -> None:
+        self.configure("_producer", IDLE_ROUND_TRIPS=1e-9)
+        self.client.produce("t", "a")
+        call = self.accept()
+        acknowledge(call)
+        self.client.flush()
+        self.configure("_producer", IDLE_ROUND_TRIPS=1e9)
+        self.client.produce("t", "b")
+        self.assertEqual(acknowledge(call), [b"b"])
+        with patch("naru._producer._is_exiting", return_value=True):
+            call.expect_half_close()
 
     def test_calls_callbacks_in_order_and_survives_their_failures(self) -> None:
         offsets = []

@@ -5,8 +5,8 @@ from naru._admin import PartitionLag
 from naru._client import Client, Consumer, Tail
 from naru._credentials import TLS
 from naru._errors import Error, ProduceError, Reject
+from naru._future import ProduceFuture
 from naru._notices import Gap, OpenTransaction
-from naru._producer import ProduceFuture
 from naru._records import Delivery, Record, RecordMetadata
 
 __all__ = [

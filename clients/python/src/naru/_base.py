@@ -7,7 +7,7 @@ import uuid
 import weakref
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import Any
 
 from naru import _fork
@@ -15,25 +15,33 @@ from naru._cluster import Cluster
 from naru._consumer import CREDIT_RECORDS, GroupReader
 from naru._credentials import TLS, channel_credentials
 from naru._notices import Gap, Notices, OpenTransaction, stop, warn
-from naru._outbox import Entry
 from naru._prefetch import MAX_CREDIT_RECORDS
 from naru._producer import Producer, is_in_callback
-from naru._reader import Reader
-from naru._records import Data, Headers, Start, check_integer, encode, isolation_level, position
+from naru._records import (
+    Compression,
+    Record,
+    Start,
+    check_integer,
+    codec,
+    isolation_level,
+    position,
+)
 from naru._tail import TailReader
 from naru._wait import Operation, run
 from naru._worker import Worker
 from naru.v1.consumer_pb2 import ConsumeStart, TailRequest
 from naru.v1.queue_pb2 import ReceiveStart
+from naru.v1.record_pb2 import RECORD_FORMAT_PACKED
 
 DEFAULT_ADDRESSES = "localhost:9192,localhost:9193,localhost:9194"
 
 
-class Handle[ReaderT: Reader]:
+class Handle[ReaderT: GroupReader | TailReader]:
     """The application's reference to a reader, which ends when nothing refers to it any longer."""
 
     def __init__(self, reader: ReaderT) -> None:
         self._reader = reader
+        self._is_exhausted = False
         weakref.finalize(self, reader.abandon).atexit = False
 
     @property
@@ -41,11 +49,27 @@ class Handle[ReaderT: Reader]:
         """Whether this reader or its client was closed."""
         return self._reader.is_stopping
 
+    def _next(self) -> Operation[Record | None]:
+        """A step of an iterator. As with a generator, its end or an error closes the reader."""
+        try:
+            record = None if self._is_exhausted else (yield from self._reader.next_record())
+        except GeneratorExit:  # The wait was cancelled.
+            raise
+        except BaseException:
+            # Another step could pass a gap, or commit a record that the application never got.
+            self._is_exhausted = True
+            self._reader.abandon()
+            raise
+        if record is None:
+            yield from self._abandon()
+        return record
+
     def _close(self) -> Operation[None]:
         self._reader.stop()
         return self._reader.join()
 
     def _abandon(self) -> Operation[None]:
+        self._is_exhausted = True
         self._reader.abandon()
         return self._reader.join()
 
@@ -62,6 +86,7 @@ class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
         username: str | None = None,
         password: str | None = None,
         token: str | Callable[[], str] | None = None,
+        compression: Compression | None = None,
     ) -> None:
         """Create a client, which connects on first use and fails over between its addresses.
 
@@ -74,6 +99,8 @@ class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
             password: The password of that user.
             token: An OAuth token, or a function that returns the current one for each call.
                 The call waits for the function, and is retried if it raises.
+            compression: The codec in which the broker stores and replicates this client's records:
+                "gzip", "snappy", "lz4" or "zstd". They reach the broker uncompressed.
         """
         if addresses is None:
             addresses = os.getenv("NARU_GRPC") or DEFAULT_ADDRESSES
@@ -86,6 +113,7 @@ class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
         if not all(re.fullmatch(r"[^\s/]+:\d+", target) for target in targets):
             raise ValueError(f"addresses must have the form host:port, got {addresses!r}")
         self._targets = targets
+        self._compression = codec(compression)
         self._credentials = channel_credentials(tls, username, password, token)
         self._by_process: dict[_fork.Process, tuple[Cluster, Producer]] = {}
         _clients.add(self)
@@ -127,6 +155,7 @@ class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
             isolation_level=isolation_level(read_committed),
             credit_records=CREDIT_RECORDS,
             rack=rack,
+            record_format=RECORD_FORMAT_PACKED,
         )
         if processing_timeout is not None:
             request.processing_timeout.FromTimedelta(_duration(processing_timeout))
@@ -164,6 +193,7 @@ class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
             position=position(start),
             until_end=until_end,
             continue_at_gaps=True,
+            record_format=RECORD_FORMAT_PACKED,
             isolation_level=isolation_level(read_committed),
         )
         notices = Notices(on_gap or stop, on_open_transaction or warn)
@@ -219,7 +249,7 @@ class BaseClient[ConsumerT: Handle[GroupReader], TailT: Handle[TailReader]]:
             cluster = Cluster(self._targets, self._credentials)
             if any(other.is_closed for other, _ in self._by_process.copy().values()):
                 cluster.stop()
-            self._by_process.setdefault(process, (cluster, Producer(cluster)))
+            self._by_process.setdefault(process, (cluster, Producer(cluster, self._compression)))
         return self._by_process[process]
 
 
@@ -232,14 +262,6 @@ def _flush_at_exit() -> None:
     with ExitStack() as flushes:
         for client in _clients:
             flushes.callback(run, client._local()[1].flush())
-
-
-def entry_of(
-    value: Data, key: Data, headers: Headers, partition: int | None, timestamp: datetime | None
-) -> Entry:
-    if partition is not None:
-        check_integer("partition", partition, 0)
-    return Entry(partition, *encode(key, value, headers, timestamp))
 
 
 def _listed(names: str | Iterable[str]) -> list[str]:

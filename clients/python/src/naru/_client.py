@@ -4,43 +4,56 @@ import inspect
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
+from typing import Self
 
 import grpc
 
 from naru import _admin
 from naru._admin import PartitionLag
-from naru._base import BaseClient, Handle, entry_of
+from naru._base import BaseClient, Handle
 from naru._cluster import HEALTH_CHECK
 from naru._consumer import GroupReader
-from naru._producer import ProduceFuture
-from naru._records import Data, Delivery, Headers, Record, Start, decode_delivery
+from naru._decoding import decode_delivery
+from naru._encoding import entry_of
+from naru._future import ProduceFuture
+from naru._records import Data, Delivery, Headers, Record, Start
 from naru._tail import TailReader
 from naru._wait import run
 from naru._worker import Worker
 
 
-class Consumer(Handle[GroupReader]):
-    """A member of a consumer group, from `Client.consume`.
-
-    `poll` returns records, and `commit` declares them finished. A loop over the consumer or over
-    `batches` does both. Nothing else moves the group past a record, so one that the application has
-    not finished is delivered again. One thread at a time may use a consumer; any may close it.
-
-    Leaving a loop or a `with` block closes the consumer, and gives up its unfinished records.
-    """
-
-    def __enter__(self) -> Consumer:
+class _Iterator[ReaderT: GroupReader | TailReader](Handle[ReaderT]):
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
         run(self._abandon())
 
     def __iter__(self) -> Iterator[Record]:
-        """Yield records until the consumer is closed. Asking for the next one commits a record."""
+        """Yield records until the reader is closed. Leaving the loop closes it."""
         reader = self._reader
         with self:
-            while records := run(reader.next_batch(1, 0)):
-                yield from reader.iterate(records[0])
+            while record := run(reader.next_record()):
+                yield record
+                yield from reader.ready
+
+    def __next__(self) -> Record:
+        """Wait for a record, and leave the reader open. A consumer commits the previous record."""
+        if record := next(self._reader.ready, None) or run(self._next()):
+            return record
+        raise StopIteration
+
+
+class Consumer(_Iterator[GroupReader]):
+    """A member of a consumer group, from `Client.consume`.
+
+    `poll` returns records, and `commit` declares them finished. A loop over the consumer or over
+    `batches` does both, as does `next`: asking for more commits the previous records. Nothing else
+    moves the group past a record, so one that the application has not finished is delivered again.
+    One thread at a time may use a consumer; any may close it.
+
+    Leaving a loop or a `with` block closes the consumer, and gives up its unfinished records.
+    """
 
     def batches(self, max_records: int = 500, timeout: float = 0.1) -> Iterator[list[Record]]:
         """Yield lists of records until the consumer is closed. Asking for the next commits a list.
@@ -96,23 +109,8 @@ class Consumer(Handle[GroupReader]):
         run(self._close())
 
 
-class Tail(Handle[TailReader]):
-    """The records of a topic, from `Client.tail`. Leaving a loop or a `with` block closes it."""
-
-    def __enter__(self) -> Tail:
-        return self
-
-    def __exit__(self, *exc_info: object) -> None:
-        run(self._abandon())
-
-    def __iter__(self) -> Iterator[Record]:
-        reader = self._reader
-        with self:
-            while records := run(reader.next_batch()):
-                for record in records:
-                    if reader.is_stopping:
-                        return
-                    yield record
+class Tail(_Iterator[TailReader]):
+    """An iterator over a topic, from `Client.tail`. Leaving a loop or a `with` block closes it."""
 
     def close(self) -> None:
         """End the loop, even while it waits. Safe in any thread or signal handler."""

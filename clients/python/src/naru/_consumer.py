@@ -9,7 +9,7 @@ import grpc
 from naru._admin import end_offset
 from naru._cluster import Cluster, Retry
 from naru._errors import Error
-from naru._member import Member, Partition
+from naru._member import Cursor, Member, Partition
 from naru._notices import Notices
 from naru._reader import PROCESSING_TIMEOUT, Reader
 from naru._records import Record, Start, check_integer, position
@@ -36,6 +36,8 @@ class GroupReader(Reader):
 
     def __init__(self, cluster: Cluster, start: pb.ConsumeStart, notices: Notices) -> None:
         super().__init__(cluster, f"consume in group {start.group}")
+        # Records that a loop can have without waiting. At their end, it calls `next_record`.
+        self.ready: Iterator[Record] = iter(())
         self._start = start
         self._notices = notices
         self._timeout = start.processing_timeout.ToTimedelta().total_seconds() or PROCESSING_TIMEOUT
@@ -43,6 +45,8 @@ class GroupReader(Reader):
         # When the taken records are overdue.
         self._deadline = math.inf
         self._has_polled_after_stop = False
+        # Whether the taken record is from `next_record`.
+        self._is_in_loop = False
 
     def poll(self, max_records: int, timeout: float) -> Operation[list[Record]]:
         self._check_poll(max_records, timeout)
@@ -65,30 +69,43 @@ class GroupReader(Reader):
     def finish(self) -> None:
         """Mark the taken records as finished."""
         self._cluster.process.check()
+        self._is_in_loop = False
         with self._lock:
             if not self._is_abandoned:
                 self._member.finish(time.monotonic())
         if self.is_stopping:
             self._wake()
 
-    def iterate(self, record: Record, deadline: float = math.inf) -> Iterator[Record]:
-        """Yield a taken record and its successors, up to `deadline` or until more work is due.
+    def next_record(self) -> Operation[Record | None]:
+        """Finish the record of a loop, and take the next. Return None only after `stop`."""
+        if (record := next(self.ready, None)) is not None:
+            return record
+        self.finish_record()
+        if not (records := (yield from self.next_batch(1, 0))):
+            return None
+        self._is_in_loop = True
+        with self._lock:
+            if (cursor := self._member.open_cursor()) is not None:
+                self.ready = self._follow(cursor)
+        return records[0]
 
-        Each step finishes one record and takes the next. The member therefore always knows exactly
-        what is finished, and a stop, seek or revocation applies from the next record on.
-        The last record is finished when the iterator is exhausted, but not when it is closed.
+    def finish_record(self) -> None:
+        """Like `finish`, but leave the records of a poll to their commit."""
+        if self._is_in_loop:
+            self.finish()
+
+    def _follow(self, cursor: Cursor) -> Iterator[Record]:
+        """Each step finishes one record and takes the next.
+
+        The member therefore always knows exactly what is finished, and a stop, seek or revocation
+        applies from the next record on.
         """
-        member, process = self._member, self._cluster.process
-        following: Record | None = record
-        while following is not None:
-            yield following
-            now = time.monotonic()
-            if now >= deadline or process.is_known_inherited:
-                break
-            with self._lock:
-                following = None if self.is_stopping else member.advance(now)
-                self._deadline = now + self._timeout
-        self.finish()
+        process, clock = self._cluster.process, time.monotonic
+        for record in cursor.records:
+            if clock() >= cursor.ends_at or self.is_stopping or process.is_known_inherited:
+                return
+            cursor.index += 1
+            yield record
 
     def commit(self, wait: bool) -> Operation[None]:
         member = self._member
@@ -170,8 +187,8 @@ class GroupReader(Reader):
             with self._lock:
                 batches = member.upcoming(max_records)
             # Without the lock, which a close in a signal handler would wait for.
-            for batch in batches:
-                batch.decode()
+            for batch, count in batches:
+                batch.peek(count)
             with self._lock:
                 if self.is_stopping:
                     return []
@@ -186,8 +203,15 @@ class GroupReader(Reader):
                 member.finish_notice()
 
     def _until_ready(self, count: int, deadline: float) -> Operation[bool]:
-        return until(
-            self._changed, lambda: self._member.is_ready(count) or self._is_over(), deadline
+        member = self._member
+        if member.is_ready(count):
+            return True
+        with self._lock:
+            member.report()
+        return (
+            yield from until(
+                self._changed, lambda: member.is_ready(count) or self._is_over(), deadline
+            )
         )
 
     def _is_over(self) -> bool:
@@ -201,6 +225,7 @@ class GroupReader(Reader):
         return bool(self._member.taken)
 
     def _is_confirmed(self) -> bool:
+        self._member.catch_up()
         return not self._member.unconfirmed
 
     def _needs_stream(self) -> bool:
@@ -241,7 +266,7 @@ class GroupReader(Reader):
             now = time.monotonic()
             if frame is not None:
                 self._member.apply(frame, now)
-            self._member.tick(now)
+            self._member.tick(now, is_streaming=frame is not None and frame.HasField("batch"))
             if self.is_stopping:
                 self._member.commit_now()
             return not self._may_end()

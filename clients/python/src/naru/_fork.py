@@ -7,19 +7,36 @@ new ones. It cannot wait for the stream of a reader, so the child of a reader ge
 
 import ctypes
 import importlib
+import mmap
 import os
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import grpc
 
 # Longer than the first attempt of a write.
 DRAIN_TIMEOUT = 6.0
 
+_MADV_WIPEONFORK = 18
+
 # Windows has no fork.
 _register_at_fork = getattr(os, "register_at_fork", lambda **hooks: None)
+
+
+def _fork_marker() -> mmap.mmap | bytes:
+    """Return a byte that is 1 only in this process, or always 0 if the system cannot do that.
+
+    Each write checks for a fork, and the system call of `getpid` can cost as much as the write.
+    """
+    if sys.platform == "linux":
+        with suppress(OSError):
+            marker = mmap.mmap(-1, 1, flags=mmap.MAP_PRIVATE)
+            marker.madvise(_MADV_WIPEONFORK)
+            marker[0] = 1
+            return marker
+    return b"\0"
 
 
 class Process:
@@ -27,8 +44,9 @@ class Process:
 
     def __init__(self, parent: Process | None = None) -> None:
         self.pid = os.getpid()
+        self.marker = _fork_marker()
         self.readers: set[object] = set()
-        # Like `inherited` without its system call, but a fork by C code may not set it at once.
+        # Like `inherited`, and cheaper still, but a fork by C code may not set it at once.
         self.is_known_inherited = False
         self._obstacle: str | None = parent._obstacle_for_child() if parent else None
         self._children: dict[int, Process] = {}
@@ -40,7 +58,7 @@ class Process:
     @property
     def inherited(self) -> bool:
         """Whether the caller runs in a fork, which has this process's objects but no threads."""
-        return os.getpid() != self.pid
+        return not self.marker[0] and os.getpid() != self.pid
 
     @property
     def is_forking(self) -> bool:
@@ -49,7 +67,7 @@ class Process:
 
     def check(self) -> None:
         """Raise unless the caller is this process, and can use gRPC."""
-        if os.getpid() != self.pid:
+        if not self.marker[0] and self.inherited:
             raise RuntimeError("a future or reader from before a fork belongs to the parent")
         if self._obstacle:
             raise RuntimeError(
@@ -109,7 +127,7 @@ _process = Process()
 def current() -> Process:
     """Return the calling process, also after a fork by C code, which may skip Python's hooks."""
     global _process
-    if (last := _process).pid != os.getpid():
+    if not (last := _process).marker[0] and last.inherited:
         last.is_known_inherited = True
         # Threads that race here get the same object.
         _process = last._children.setdefault(os.getpid(), Process(last))
@@ -119,6 +137,8 @@ def current() -> Process:
 def _enter_child() -> None:
     # If the child finalized a reader's call, as it does on exit, it would end the parent's stream.
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(_process.readers))
+    # An emulator may have accepted the advice without following it.
+    _process.marker = b"\0"
     current()
 
 

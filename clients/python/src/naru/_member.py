@@ -14,18 +14,20 @@ finished. The application continues with 6.
 
 import math
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
-from naru._records import Record, decode
+from naru._decoding import Records, records_of
+from naru._records import Record
 from naru.v1 import consumer_pb2 as pb
 from naru.v1.record_pb2 import PartitionOffset, Position, TopicPartition
-from naru.v1.record_pb2 import Record as RecordMessage
 
 # How long the application gets the records of one partition while others have records too.
 TURN_DURATION = 0.1
 # How long after a change of the assignment a missing partition may still be assigned or confirmed.
 ASSIGNMENT_TIMEOUT = 5.0
+# Finished batches are reported once they are this share of the window, so that it stays filled.
+REPORT_SHARE = 0.25
 
 Partition = tuple[str, int]
 
@@ -41,35 +43,52 @@ class _Progress:
     ends: dict[str, int] = field(default_factory=dict)
 
 
-@dataclass
+@dataclass(slots=True)
 class _Batch:
     """Records of one partition, which wait for the application from `index` on."""
 
     partition: Partition
     origin: str
-    messages: Sequence[RecordMessage]
+    records: Records
     size: int
     is_window_full: bool
     progress: _Progress
     index: int = 0
     # Whether the current stream has delivered the batch, and waits for its report.
     is_current: bool = True
-    # Empty until `decode`.
-    records: list[Record] = field(default_factory=list)
+    # The last result of `peek`, after the indexes at which it starts and stops.
+    peeked: tuple[int, int, list[Record]] = (0, 0, [])
 
-    def decode(self) -> None:
-        """Fill `records`, shortly before they are taken. This needs no lock.
+    def peek(self, count: int) -> list[Record]:
+        """Decode the next records, shortly before they are taken. This needs no lock.
 
         A whole window of decoded records would burden the garbage collector and the CPU's cache.
         """
-        if not self.records:
-            self.records = decode(*self.partition, self.messages)
+        start = self.index
+        stop = min(start + count, self.size)
+        if self.peeked[:2] != (start, stop):
+            self.peeked = (start, stop, self.records.decode(start, stop))
+        return self.peeked[2]
 
     @property
     def is_repeat(self) -> bool:
         """Whether the next record was finished in an earlier delivery."""
         end = self.progress.ends.get(self.origin, 0)
-        return self.index < self.size and self.messages[self.index].offset < end
+        return self.index < self.size and end > 0 and self.records.offset_at(self.index) < end
+
+
+@dataclass(slots=True)
+class Cursor:
+    """Lets a loop move through a batch without the member's lock.
+
+    Before the application gets another of `records`, the loop checks the time against `ends_at`,
+    and increments `index`. That finishes one record and takes the next, as `catch_up` finds later.
+    """
+
+    batch: _Batch
+    records: Iterator[Record]
+    index: int
+    ends_at: float
 
 
 @dataclass
@@ -94,6 +113,8 @@ class _Session:
     # The number of records that wait in `batches`, and of the batches that have filled a window.
     record_count: int = 0
     full_count: int = 0
+    # The number of records that were taken since the last report.
+    taken_count: int = 0
     revoking: set[Partition] = field(default_factory=set)
     # The last gap of each partition, until it is acknowledged.
     gaps: dict[Partition, pb.Gap] = field(default_factory=dict)
@@ -125,11 +146,13 @@ class Member:
         self._progress: defaultdict[Partition, _Progress] = defaultdict(_Progress)
         self._is_commit_urgent = False
         self._turn_ends = 0.0
+        self._cursor: Cursor | None = None
 
     def attach(self, send: Callable[[pb.ConsumeRequest], None]) -> None:
         self._session = _Session(send)
 
     def detach(self) -> None:
+        self._interrupt()
         for batch, _ in self.taken:
             batch.is_current = False
         for seek in filter(None, self._session.commits):
@@ -149,6 +172,9 @@ class Member:
     def apply(self, frame: pb.ConsumeResponse, now: float) -> None:
         session = self._session
         kind = frame.WhichOneof("frame")
+        self.catch_up()
+        if kind in ("gap", "open_transaction", "assigned", "revoking"):
+            self._interrupt()
         if kind == "batch":
             self._add_batch(frame.batch)
         elif kind == "gap":
@@ -172,88 +198,95 @@ class Member:
             session.lost_at = now + ASSIGNMENT_TIMEOUT
             session.assigned -= {(p.topic, p.partition) for p in frame.revoked.partitions}
 
-    def tick(self, now: float) -> None:
-        """Report the progress so far, and give up on that of the partitions that are lost."""
-        self._report()
+    def tick(self, now: float, *, is_streaming: bool = False) -> None:
+        """Report the progress so far, and give up on that of the partitions that are lost.
+
+        While batches stream in, a report for each would cost more than the batch.
+        """
+        if not is_streaming or now >= self._turn_ends:
+            self.catch_up()
+            self.report()
         if now >= self._session.lost_at:
             for partition in self.unconfirmed.keys() - self._session.assigned:
                 self.loss_count += 1
                 del self.unconfirmed[partition]
 
-    def upcoming(self, count: int) -> list[_Batch]:
-        """Return the batches that hold the next `count` records."""
+    def upcoming(self, count: int) -> list[tuple[_Batch, int]]:
+        """Return the batches that hold the next `count` records, each with the count for `peek`."""
         batches = []
         for batch in self._session.batches:
             if count <= 0:
                 break
-            batches.append(batch)
+            batches.append((batch, count))
             count -= batch.size - batch.index
         return batches
 
     def take(self, count: int) -> list[Record]:
         """Return up to `count` records, or none while there is a notice, which may precede them."""
         assert not self.taken
+        if self.notices:
+            return []
         # This comes first, so that a KeyboardInterrupt during the slow part takes no record.
-        for batch in self.upcoming(count):
-            batch.decode()
+        parts = [(batch, batch.peek(rest)) for batch, rest in self.upcoming(count)]
         session = self._session
         records: list[Record] = []
-        while count > 0 and session.batches and not self.notices:
-            batch = session.batches[0]
-            part = batch.records[batch.index : batch.index + count]
+        for batch, part in parts:
             batch.index += len(part)
-            count -= len(part)
             records += part
             self.taken.append((batch, part[-1].offset + 1))
             if batch.index == batch.size:
                 session.full_count -= session.batches.popleft().is_window_full
         session.record_count -= len(records)
+        session.taken_count += len(records)
         return records
 
     def finish(self, now: float) -> None:
         """Mark the taken records as finished."""
+        self._end_cursor()
         if not self.taken:
             return
         session, taken = self._session, self.taken
         self.taken = []
-        is_report_due = False
         for batch, end in taken:
-            if batch.origin:
-                batch.progress.ends[batch.origin] = end
-            if batch.is_current:
-                session.unreported[batch.partition] = self.unconfirmed[batch.partition] = end
-                is_report_due = is_report_due or batch.index == batch.size
-            else:
-                self._finish_outdated(batch, end)
+            self._finish_up_to(batch, end)
+        window = session.taken_count + session.record_count
+        is_report_due = session.taken_count >= REPORT_SHARE * window and any(
+            batch.is_current and batch.index == batch.size for batch, _ in taken
+        )
         if now >= self._turn_ends:
             # The other partitions need not wait for the backlog of this one.
             session.keep(sorted(session.batches, key=lambda b: b.partition == batch.partition))
             self._turn_ends = now + TURN_DURATION
             is_report_due = True
         if is_report_due:
-            self._report()
+            self.report()
         if session.revoking:
             self._release()
 
-    def advance(self, now: float) -> Record | None:
-        """Do `finish` and `take(1)` in the common case, which only moves on within a batch.
+    def open_cursor(self) -> Cursor | None:
+        """After `take(1)`, offer the next records for which `finish` and `take(1)` only move on.
 
-        Return None, and change nothing, if they would do more, such as reporting or releasing.
+        The cursor ends wherever they would do more, such as reporting or releasing.
         """
-        session = self._session
-        if len(self.taken) != 1 or now >= self._turn_ends or session.revoking or self.notices:
-            return None
-        batch, end = self.taken[0]
-        if not batch.is_current or batch.index + 1 >= batch.size:
-            return None
-        if batch.origin:
-            batch.progress.ends[batch.origin] = end
-        session.unreported[batch.partition] = self.unconfirmed[batch.partition] = end
-        record = batch.records[batch.index]
-        self.taken[0] = (batch, record.offset + 1)
-        batch.index += 1
-        session.record_count -= 1
-        return record
+        batch, _ = self.taken[0]
+        is_due = self._session.revoking or self.notices or not batch.is_current
+        if batch.index + 1 < batch.size and not is_due:
+            records = batch.records.iterate(batch.index, batch.size - 1)
+            self._cursor = Cursor(batch, records, batch.index, self._turn_ends)
+        return self._cursor
+
+    def catch_up(self) -> None:
+        """Account for the records that the cursor has passed."""
+        if (cursor := self._cursor) is None or (index := cursor.index) == cursor.batch.index:
+            return
+        batch, session = cursor.batch, self._session
+        self._finish_up_to(batch, batch.records.offset_at(index - 2) + 1)
+        self.taken = [(batch, batch.records.offset_at(index - 1) + 1)]
+        # The loop may have taken one more record just as its batch was dropped.
+        if batch.is_current:
+            session.record_count -= index - batch.index
+            session.taken_count += index - batch.index
+        batch.index = index
 
     def finish_notice(self) -> None:
         notice = self.notices.popleft()
@@ -261,18 +294,39 @@ class Member:
         if isinstance(notice, pb.Gap) and self._session.gaps.get(partition) == notice:
             del self._session.gaps[partition]
             self._session.unreported[partition] = notice.next_offset
-            self._report()
+            self.report()
+
+    def report(self) -> None:
+        """Tell the broker which records are finished, so that it sends more."""
+        session = self._session
+        if not session.unreported:
+            return
+        offsets = [
+            PartitionOffset(topic=topic, partition=index, offset=offset)
+            for (topic, index), offset in session.unreported.items()
+        ]
+        for partition, offset in session.unreported.items():
+            progress = self._progress[partition]
+            progress.reported = max(progress.reported, offset)
+        # Built first, so that a KeyboardInterrupt during that work leaves the report to `tick`.
+        request = pb.ConsumeRequest(processed=pb.Processed(offsets=offsets))
+        session.unreported, session.taken_count = {}, 0
+        session.send(request)
+        if self._is_commit_urgent:
+            self._send_commit(None)
 
     def commit_now(self) -> None:
         """Ask for a commit, on later streams too, instead of waiting for the periodic one."""
+        self.catch_up()
         if self.unconfirmed and not self._is_commit_urgent:
-            self._report()
+            self.report()
             self._is_commit_urgent = True
             self._send_commit(None)
 
     def seek(self, partition: Partition, to: Position) -> Seek:
         """Drop the partition's records, including taken ones, and ask for another position."""
         session = self._session
+        self._end_cursor()
         self._drop(partition)
         self.taken = [(batch, end) for batch, end in self.taken if batch.partition != partition]
         self._reset(partition, 0)
@@ -283,13 +337,31 @@ class Member:
         self._release()
         return seek
 
+    def _interrupt(self) -> None:
+        """Make a loop return to the member before its next record."""
+        if self._cursor is not None:
+            self._cursor.ends_at = -math.inf
+            self.catch_up()
+
+    def _end_cursor(self) -> None:
+        self._interrupt()
+        self._cursor = None
+
+    def _finish_up_to(self, batch: _Batch, end: int) -> None:
+        if batch.origin:
+            batch.progress.ends[batch.origin] = end
+        if batch.is_current:
+            self._session.unreported[batch.partition] = self.unconfirmed[batch.partition] = end
+        else:
+            self._finish_outdated(batch, end)
+
     def _add_batch(self, message: pb.ConsumedBatch) -> None:
         session, partition = self._session, (message.topic, message.partition)
-        if partition in session.seeks or not message.records:
+        records, progress = records_of(message.topic, message), self._progress[partition]
+        if partition in session.seeks or not records.count:
             return
-        records, progress = message.records, self._progress[partition]
         batch = _Batch(
-            partition, message.origin, records, len(records), message.is_window_full, progress
+            partition, message.origin, records, records.count, message.is_window_full, progress
         )
         session.batches.append(batch)
         session.record_count += batch.size
@@ -350,19 +422,19 @@ class Member:
             if batch.partition != partition:
                 continue
             while batch.is_repeat:
-                session.unreported[partition] = batch.messages[batch.index].offset + 1
+                session.unreported[partition] = batch.records.offset_at(batch.index) + 1
                 batch.index += 1
             if batch.index < batch.size:
                 break
         session.keep(session.batches)
-        self._report()
+        self.report()
 
     def _release(self) -> None:
         """Complete a revocation, unless the next owner would repeat the taken records."""
         session = self._session
         if self.taken or not session.revoking:
             return
-        self._report()
+        self.report()
         partitions = sorted(session.revoking)
         for partition in partitions:
             self._drop(partition)
@@ -380,24 +452,6 @@ class Member:
         session.revoking.discard(partition)
         session.gaps.pop(partition, None)
         session.unreported.pop(partition, None)
-
-    def _report(self) -> None:
-        session = self._session
-        if not session.unreported:
-            return
-        offsets = [
-            PartitionOffset(topic=topic, partition=index, offset=offset)
-            for (topic, index), offset in session.unreported.items()
-        ]
-        for partition, offset in session.unreported.items():
-            progress = self._progress[partition]
-            progress.reported = max(progress.reported, offset)
-        # Built first, so that a KeyboardInterrupt during that work leaves the report to `tick`.
-        request = pb.ConsumeRequest(processed=pb.Processed(offsets=offsets))
-        session.unreported = {}
-        session.send(request)
-        if self._is_commit_urgent:
-            self._send_commit(None)
 
     def _send_commit(self, seek: Seek | None) -> None:
         self._session.commits.append(seek)

@@ -1,9 +1,10 @@
 """Writes the records of one topic exactly once and in order. It neither blocks nor locks.
 
 Records are collected in *batches*, and each batch is sent as a request with an idempotency key.
-Several requests are in flight on one stream. The broker runs them in order, and starts none for a
-partition after a failure in it. The stream then ends, and the requests that have not succeeded are
-sent again on the next one, unchanged and in order. Their keys prevent duplicates.
+Several requests are in flight on one stream. The broker writes each partition in their order, and
+writes no more to a partition after a failure in it, though it may still write to the others. The
+stream then ends, and the requests that have not fully succeeded are sent again on the next one,
+unchanged and in order. Their keys prevent duplicates.
 
 A broker stores all the records that a request has for one partition, or none. If it rejects them
 for their content, they are sent again in *parts*: without the records that it has named, or else in
@@ -18,17 +19,27 @@ Times are monotonic seconds.
 
 import math
 import uuid
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 import grpc
 
 from naru._errors import Error, TransientError
-from naru._records import Fields
 from naru.v1 import producer_pb2 as pb
 
-MAX_BATCH_BYTES = 512 * 1024
+# What a request should have for one partition: half of the default `max.message.bytes`.
+MAX_PARTITION_BYTES = 512 * 1024
+# A partition takes one batch per round trip, so a request for many partitions must be larger.
+MAX_BATCH_BYTES = 4 * 1024 * 1024
+# Records and headers. Each has up to two of the 100,000 elements that brokers accept in a request.
+MAX_BATCH_COUNT = 30_000
+# Covers a record's framing in the log.
+RECORD_OVERHEAD_BYTES = 64
+# A request grows only to what the link carries in this time, so that none is too large to retry.
+TRANSFER_TIME = 1.0
+# The records of a response that show how the keys spread.
+_SAMPLE_COUNT = 64
 MAX_IN_FLIGHT = 16
 # The shortest time between two requests, unless the second is full or nothing is in flight.
 LINGER = 0.005
@@ -46,25 +57,55 @@ _CONTENT_ERRORS = {
 
 
 class Entry:
-    """A record, with its `outcome` once that is known: a partition and an offset, or an error."""
+    """A record, with its `outcome` once that is known: a response with its offset, or an error.
 
-    __slots__ = ("fields", "is_settled", "outcome", "partition", "size", "unknown")
+    Args:
+        is_hashed: Whether the key selects the partition.
+        data: The record, serialized as a field of a request.
+        size: The bytes that it counts for in a batch.
+        count: One for the record, and one for each header.
+    """
 
-    def __init__(self, partition: int | None, fields: Fields, size: int) -> None:
+    __slots__ = (
+        "count",
+        "data",
+        "index",
+        "is_hashed",
+        "is_settled",
+        "outcome",
+        "partition",
+        "size",
+        "unknown",
+    )
+
+    def __init__(
+        self, partition: int | None, is_hashed: bool, data: bytes, size: int, count: int
+    ) -> None:
         self.partition = partition
-        self.fields: Fields | None = fields
+        self.is_hashed = is_hashed
+        self.data = data
         self.size = size
-        self.outcome: tuple[int, int] | Error | None = None
+        self.count = count
+        self.outcome: pb.ProduceResponse | Error | None = None
+        # The position of the record in that response.
+        self.index = 0
         # Whether an attempt that was not acknowledged may have stored the record.
         self.unknown = False
         # Whether the application may see the outcome.
         self.is_settled = False
 
+    def location(self) -> tuple[int, int]:
+        """Return the partition and the offset of a record that was written."""
+        assert isinstance(self.outcome, pb.ProduceResponse)
+        record = self.outcome.records[self.index]
+        return record.partition, record.offset
 
-@dataclass
+
+@dataclass(slots=True)
 class Batch:
-    entries: list[Entry] = field(default_factory=list)
-    size: int = 0
+    entries: list[Entry]
+    size: int
+    count: int
     # The number of its requests that are queued or in flight.
     request_count: int = 1
 
@@ -85,7 +126,7 @@ class _Rejection:
     key: _Key
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class _Request:
     batch: Batch
     partition: int | None
@@ -94,18 +135,21 @@ class _Request:
     rejection: _Rejection | None = None
     # Set before the first attempt, after which the request does not change.
     key: _Key | None = None
-    message: pb.ProduceRequest | None = None
+    message: bytes = b""
     sent_at: float = 0.0
 
 
 class Outbox:
-    def __init__(self, topic: str) -> None:
+    def __init__(self, topic: str, compression: pb.Compression) -> None:
         # The size of the batches that `take_finished` has not returned yet.
         self.size = 0
         self.batches: deque[Batch] = deque()
         # The shortest round trip since the last failure.
         self.round_trip: float | None = None
         self._topic = topic
+        self._compression = compression
+        # The size up to which a batch takes records whose keys select their partitions.
+        self._hashed_limit = MAX_PARTITION_BYTES
         self._queue: deque[_Request] = deque()
         self._in_flight: deque[_Request] = deque()
         # The requests of the current stream that have failed, with their responses.
@@ -122,16 +166,19 @@ class Outbox:
         # A record may pass only the requests that name another partition.
         for request in reversed(self._queue):
             if request.partition == partition:
+                batch = request.batch
+                size, count = batch.size + entry.size, batch.count + entry.count
+                limit = self._hashed_limit if entry.is_hashed else MAX_PARTITION_BYTES
                 is_open = request.key is None and request.rejection is None
-                if is_open and request.batch.size + entry.size <= MAX_BATCH_BYTES:
+                if is_open and size <= limit and count <= MAX_BATCH_COUNT:
                     request.entries.append(entry)
-                    request.batch.size += entry.size
+                    batch.size, batch.count = size, count
                     self.size += entry.size
                     return
                 break
             if partition is None or request.partition is None:
                 break
-        batch = Batch([entry], entry.size)
+        batch = Batch([entry], entry.size, entry.count)
         self.batches.append(batch)
         self._queue.append(_Request(batch, partition, batch.entries))
         self.size += entry.size
@@ -143,9 +190,9 @@ class Outbox:
     def next_send_time(self, now: float) -> float:
         """When to send the next request, or infinity if that depends on a response.
 
-        A distant client must not wait for one response before it sends more. But the broker runs
-        the requests one by one, so many small ones would only queue up there. A late response
-        shows such a queue, and the next batch then keeps growing instead.
+        A distant client must not wait for one response before it sends more. But a partition takes
+        the requests one by one, so many small ones would only queue up at the broker. A late
+        response shows such a queue, and the next batch then keeps growing instead.
         """
         if not self._queue or self._failed:
             return math.inf
@@ -163,13 +210,12 @@ class Outbox:
         due = max(now, newest.sent_at + LINGER)
         return due if due < oldest.sent_at + LATENESS * self.round_trip else math.inf
 
-    def take_requests(self, now: float) -> Iterator[pb.ProduceRequest]:
-        """Yield the requests that are due, which the caller must send."""
+    def take_requests(self, now: float) -> Iterator[bytes]:
+        """Yield the serialized requests that are due, which the caller must send."""
         while self.next_send_time(now) <= now and not self.is_expired(now):
             request = self._queue.popleft()
             request.sent_at = now
             self._in_flight.append(request)
-            assert request.message is not None
             yield request.message
 
     def apply(self, response: pb.ProduceResponse, now: float) -> None:
@@ -180,15 +226,15 @@ class Outbox:
             )
         self._in_flight.popleft()
         self._response_count += 1
-        errors = {error.partition: error for error in response.errors}
-        for entry, record in zip(request.entries, response.records, strict=True):
-            if (partition := record.partition) not in errors:
-                entry.outcome = (partition, record.offset)
-            elif errors[partition].is_outcome_unknown and entry.outcome is None:
-                entry.unknown = True
-        if errors:
+        if response.errors:
+            _apply_failure(request.entries, response)
             self._failed.append((request, response))
             return
+        for index, entry in enumerate(request.entries):
+            entry.outcome = response
+            entry.index = index
+        if request.partition is None and request.batch.size >= MAX_PARTITION_BYTES / 4:
+            self._hashed_limit = _hashed_limit(request.batch, now - request.sent_at)
         request.batch.request_count -= 1
         self.round_trip = min(self.round_trip or math.inf, now - request.sent_at)
         if request.rejection:
@@ -202,7 +248,7 @@ class Outbox:
         self._failed, self._in_flight, self._response_count = [], deque(), 0
         if not failed and not unanswered:
             return None
-        self.round_trip = None
+        self.round_trip, self._hashed_limit = None, MAX_PARTITION_BYTES
         self._queue.extendleft(reversed(unanswered))
         if is_alone and not isinstance(ending, TransientError):
             is_topic_missing = ending.code is grpc.StatusCode.NOT_FOUND
@@ -241,20 +287,14 @@ class Outbox:
         key = request.key = rejection.key if rejection and in_doubt else _Key(now)
         if rejection:
             rejection.key = key
-        message = request.message = pb.ProduceRequest(
+        head = pb.ProduceRequest(
             topic=self._topic,
             partition=request.partition,
             idempotency_key=key.value,
+            compression=self._compression,
             is_replacement=in_doubt,
         )
-        add = message.records.add
-        for entry in request.entries:
-            assert entry.fields is not None
-            record_key, value, headers, timestamp_ms = entry.fields
-            if headers is None and timestamp_ms is None:
-                add(key=record_key, value=value)
-            else:
-                add(key=record_key, value=value, headers=headers, timestamp_ms=timestamp_ms)
+        request.message = b"".join([head.SerializeToString(), *[e.data for e in request.entries]])
         return key
 
     def _retry(
@@ -293,6 +333,25 @@ class Outbox:
                 entry.outcome = entry.outcome or error
         failed = set(requests)
         self._queue = deque(request for request in self._queue if request not in failed)
+
+
+def _apply_failure(entries: list[Entry], response: pb.ProduceResponse) -> None:
+    errors = {error.partition: error for error in response.errors}
+    for index, (entry, record) in enumerate(zip(entries, response.records, strict=True)):
+        if (error := errors.get(record.partition)) is None:
+            entry.outcome, entry.index = response, index
+        elif error.is_outcome_unknown and entry.outcome is None:
+            entry.unknown = True
+
+
+def _hashed_limit(written: Batch, duration: float) -> int:
+    """Return the size at which a batch like this one would fill its busiest partition."""
+    sizes = Counter[int]()
+    for entry in written.entries[:: math.ceil(len(written.entries) / _SAMPLE_COUNT)]:
+        sizes[entry.location()[0]] += entry.size
+    filling = MAX_PARTITION_BYTES * sizes.total() / max(sizes.values())
+    transferable = written.size * TRANSFER_TIME / max(duration, 1e-6)
+    return max(MAX_PARTITION_BYTES, int(min(filling, transferable, MAX_BATCH_BYTES)))
 
 
 def _split(

@@ -9,93 +9,41 @@ import math
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Generator
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
 
 import grpc
 
 from naru._cluster import Cluster, Retry, log
 from naru._errors import Error, ProduceError
+from naru._future import ProduceFuture
 from naru._outbox import DELIVERY_TIMEOUT, Batch, Entry, Outbox
-from naru._records import RecordMetadata
 from naru._stream import Stream
-from naru._wait import Operation, Signal, run, run_async, until
+from naru._wait import Operation, Signal, until
 from naru.v1 import producer_pb2 as pb
-from naru.v1.producer_pb2_grpc import ProducerServiceStub
 
 # For each topic, so that one that is unavailable does not block the others.
 MAX_BUFFERED_BYTES = 8 * 1024 * 1024
 MAX_UNSEEN_FAILURES = 100_000
 ATTEMPT_TIMEOUT = 5.0
-# A stream is half-closed after this time or this many round trips without a request or a response.
-# That frees one of the broker's limited places for streams, lets the program exit or fork, and
-# makes Traefik pass on an error with which the broker has ended the stream.
+# A stream is half-closed after this time without a request or a response, which frees one of the
+# broker's limited places for streams. Opening one costs as much as several writes.
 IDLE_TIMEOUT = 0.5
+# It is half-closed sooner if a response takes this many round trips. That makes Traefik pass on an
+# error with which the broker has ended the stream.
 IDLE_ROUND_TRIPS = 10
+# How soon an idle stream notices that the program wants to exit or fork.
+EXIT_CHECK_INTERVAL = 0.05
 
 _THREAD_NAME = "naru-sender"
-_Stream = Stream[pb.ProduceRequest, pb.ProduceResponse]
-
-
-class ProduceFuture:
-    """The outcome of a record that is being written. In a coroutine, `await` it for its result.
-
-    The write cannot be cancelled: it continues after a timeout, or if a waiting task is cancelled.
-    """
-
-    __slots__ = ("_entry", "_sender")
-
-    def __init__(self, entry: Entry, sender: _Sender) -> None:
-        self._entry = entry
-        self._sender = sender
-
-    def __await__(self) -> Generator[Any, None, RecordMetadata]:
-        return run_async(self._result(None)).__await__()
-
-    def done(self) -> bool:
-        return self._entry.is_settled
-
-    def result(self, timeout: float | None = None) -> RecordMetadata:
-        """Wait up to `timeout` seconds for the record's location.
-
-        Raises:
-            ProduceError: The record was not acknowledged.
-            TimeoutError: The write is still in progress.
-        """
-        return run(self._result(timeout))
-
-    def exception(self, timeout: float | None = None) -> ProduceError | None:
-        """Like `result`, but return the ProduceError, or None if the record was written."""
-        try:
-            self.result(timeout)
-        except ProduceError as error:
-            return error
-        return None
-
-    def add_done_callback(self, callback: Callable[[ProduceFuture], object]) -> None:
-        """Call `callback` with this future, in the sending thread, or at once if it is done.
-
-        A callback may produce, but must not wait for a record. Its exceptions are logged.
-        """
-        self._sender.add_callback(self._entry, lambda: callback(self))
-
-    def _result(self, timeout: float | None) -> Operation[RecordMetadata]:
-        entry, sender = self._entry, self._sender
-        sender.check_process()
-        deadline = math.inf if timeout is None else time.monotonic() + timeout
-        if not entry.is_settled and not (yield from sender.until(self.done, deadline)):
-            raise TimeoutError(f"a write to topic {sender.topic} has taken more than {timeout} s")
-        if isinstance(entry.outcome, Error):
-            sender.unseen.pop(entry, None)
-            raise entry.outcome
-        assert entry.outcome is not None
-        return RecordMetadata(sender.topic, *entry.outcome)
+_METHOD = "/naru.v1.ProducerService/ProduceStream"
+_Stream = Stream[bytes, pb.ProduceResponse]
 
 
 class Producer:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, compression: pb.Compression) -> None:
         self._cluster = cluster
+        self._compression = compression
         self._senders: dict[str, _Sender] = {}
         # The failures that the application has not looked at.
         self._unseen: dict[Entry, ProduceError] = {}
@@ -106,7 +54,8 @@ class Producer:
             self._raise_unseen()
         self._cluster.check_open()
         if (sender := self._senders.get(topic)) is None:
-            sender = self._senders.setdefault(topic, _Sender(self._cluster, topic, self._unseen))
+            sender = _Sender(self._cluster, topic, self._compression, self._unseen)
+            sender = self._senders.setdefault(topic, sender)
         # A callback cannot wait for space, which only its own thread could make.
         if not sender.has_space() and not is_in_callback():
             return None
@@ -151,6 +100,10 @@ def is_in_callback() -> bool:
     return threading.current_thread().name == _THREAD_NAME
 
 
+def _is_exiting() -> bool:
+    return not threading.main_thread().is_alive()
+
+
 def _log(level: int, *message: object) -> None:
     """Log in another thread, because the holder of a handler's lock may be waiting for a sender."""
     try:
@@ -166,7 +119,13 @@ def _warn(*message: object) -> None:
 class _Sender:
     """The records of one topic. Its thread runs only while there are any."""
 
-    def __init__(self, cluster: Cluster, topic: str, unseen: dict[Entry, ProduceError]) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        topic: str,
+        compression: pb.Compression,
+        unseen: dict[Entry, ProduceError],
+    ) -> None:
         # Raises in the caller's thread if the name cannot be encoded.
         pb.ProduceRequest(topic=topic)
         self.topic = topic
@@ -183,7 +142,7 @@ class _Sender:
         self._needs_wakeup = True
         self._stream: _Stream | None = None
         # Only the thread changes these.
-        self._outbox = Outbox(topic)
+        self._outbox = Outbox(topic, compression)
         self._barriers: deque[_Barrier] = deque()
         self._is_failing = False
 
@@ -249,7 +208,8 @@ class _Sender:
 
     def _write(self, channel: grpc.Channel, retry: Retry) -> None:
         """Use one stream until it ends. Raise a TransientError to move to another broker."""
-        method = ProducerServiceStub(channel).ProduceStream
+        method: grpc.StreamStreamMultiCallable[bytes, pb.ProduceResponse]
+        method = channel.stream_stream(_METHOD, response_deserializer=pb.ProduceResponse.FromString)
         with Stream(method, retry, timeout=ATTEMPT_TIMEOUT) as stream:
             self._stream = stream
             try:
@@ -271,13 +231,14 @@ class _Sender:
                 for request in outbox.take_requests(now):
                     stream.send(request)
                     active_at = now
-                round_trip = outbox.round_trip or math.inf
+                round_trip = (outbox.round_trip or math.inf) if has_records else math.inf
                 idle_at = active_at + min(IDLE_TIMEOUT, IDLE_ROUND_TRIPS * round_trip)
-                is_closed = self._cluster.is_closed and not has_records
-                if now >= idle_at or is_closed or outbox.has_failed or process.is_forking:
+                is_over = not has_records and (self._cluster.is_closed or _is_exiting())
+                if now >= idle_at or is_over or outbox.has_failed or process.is_forking:
                     stream.half_close()
                 else:
-                    timeout = min(idle_at, outbox.next_send_time(now)) - now
+                    due = min(idle_at, outbox.next_send_time(now))
+                    timeout = min(due - now, EXIT_CHECK_INTERVAL)
             if (response := stream.receive(timeout)) is not None:
                 now = time.monotonic()
                 outbox.apply(response, now)
@@ -310,7 +271,7 @@ class _Sender:
                 message = f"topic {self.topic}: {error}"
                 failure = ProduceError(message, error.code, outcome_unknown=entry.unknown)
                 entry.outcome = self.unseen[entry] = failure
-            entry.fields = None
+            entry.data = b""
             entry.is_settled = True
         # If a log handler produces, logging each failure of an outage would cause the next one.
         if failures and not self._is_failing:

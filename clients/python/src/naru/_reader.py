@@ -97,7 +97,7 @@ class Reader(ABC):
         return False
 
     def _is_confirmed(self) -> bool:
-        """Whether the broker has stored all the progress of the application."""
+        """Whether the broker has stored all the progress of the application. Needs the lock."""
         return True
 
     def _may_end(self) -> bool:
@@ -132,7 +132,9 @@ class Reader(ABC):
             self._end()
 
     def _end(self) -> None:
-        if not self._is_confirmed():
+        with self._lock:
+            is_confirmed = self._is_confirmed()
+        if not is_confirmed:
             log.warning("%s: the last records may be delivered again", self._operation)
         self._cluster.remove_reader(self)
         self.has_ended = True

@@ -1,28 +1,27 @@
-"""The records that applications see, and their conversion from and to messages."""
+"""The records that applications see, and the checks of their arguments."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Literal, NamedTuple
 
-from naru.v1 import queue_pb2
+from naru.v1 import producer_pb2
 from naru.v1 import record_pb2 as pb
 
 type Data = str | bytes | bytearray | memoryview | None
 type Headers = Mapping[str, Data] | Iterable[tuple[str, Data]]
 type Start = Literal["earliest", "latest"] | datetime
-# The key, value, headers and timestamp of a record to write.
-Fields = tuple[bytes | None, bytes | None, list[pb.Header] | None, int | None]
-
-# Covers a record's framing in the log, and keeps a batch below the limit of 10,000 records.
-RECORD_OVERHEAD_BYTES = 64
-# Keeps a batch below the limit of 100,000 elements, of which a header has up to three.
-_HEADER_OVERHEAD_BYTES = 16
-# Brokers reject requests above 16 MiB with RESOURCE_EXHAUSTED, which would be retried in vain.
-MAX_RECORD_BYTES = 16 * 1024 * 1024 - 1024
+type Compression = Literal["gzip", "snappy", "lz4", "zstd"]
 
 _EPOCH = datetime.fromtimestamp(0, UTC)
 _MILLISECOND = timedelta(milliseconds=1)
+_CODECS = {
+    None: producer_pb2.COMPRESSION_UNSPECIFIED,
+    "gzip": producer_pb2.COMPRESSION_GZIP,
+    "snappy": producer_pb2.COMPRESSION_SNAPPY,
+    "lz4": producer_pb2.COMPRESSION_LZ4,
+    "zstd": producer_pb2.COMPRESSION_ZSTD,
+}
 
 
 class RecordMetadata(NamedTuple):
@@ -62,63 +61,15 @@ class Delivery(Record):
     delivery_count: int
 
 
-def decode(topic: str, partition: int, messages: Iterable[pb.Record]) -> list[Record]:
-    # This is most of a consumer's work. It calls Python functions only for the uncommon cases, and
-    # therefore bypasses `Record.__init__`.
-    records, allocate = [], Record.__new__
-    for message in messages:
-        record = allocate(Record)
-        record.topic = topic
-        record.partition = partition
-        record.offset = message.offset
-        record.key = message.key or (b"" if message.HasField("key") else None)
-        record.value = message.value or _value(message)
-        record.headers = _headers(message) if message.headers else ()
-        record.timestamp_ms = message.timestamp_ms
-        records.append(record)
-    return records
-
-
-def decode_delivery(delivery: queue_pb2.Delivery) -> Delivery:
-    [record] = decode(delivery.topic, delivery.partition, [delivery.record])
-    return Delivery(
-        record.topic,
-        record.partition,
-        record.offset,
-        record.key,
-        record.value,
-        record.headers,
-        record.timestamp_ms,
-        delivery.delivery_count,
-    )
-
-
-def encode(
-    key: Data, value: Data, headers: Headers, timestamp: datetime | None
-) -> tuple[Fields, int]:
-    """Return a copy of a record that protobuf is sure to accept, and its size in bytes."""
-    key = key if type(key) is bytes else _bytes("key", key)
-    value = value if type(value) is bytes else _bytes("value", value)
-    size = RECORD_OVERHEAD_BYTES + len(key or b"") + len(value or b"")
-    encoded_headers = None
-    if headers:
-        encoded_headers = _encode_headers(headers)
-        size += sum(header.ByteSize() + _HEADER_OVERHEAD_BYTES for header in encoded_headers)
-    if size > MAX_RECORD_BYTES:
-        raise ValueError(f"a record must have at most {MAX_RECORD_BYTES} bytes, got {size}")
-    timestamp_ms = None if timestamp is None else _epoch_ms(timestamp)
-    return (key, value, encoded_headers, timestamp_ms), size
-
-
 def position(start: Start) -> pb.Position:
     if start == "earliest":
         return pb.Position(earliest=pb.Earliest())
     if start == "latest":
         return pb.Position(latest=pb.Latest())
     if isinstance(start, datetime):
-        if _epoch_ms(start) < 0:
+        if epoch_ms(start) < 0:
             raise ValueError(f"a position must not be before 1970, got {start}")
-        return pb.Position(timestamp_ms=_epoch_ms(start))
+        return pb.Position(timestamp_ms=epoch_ms(start))
     raise ValueError(f"a position must be 'earliest', 'latest' or a datetime, got {start!r}")
 
 
@@ -126,6 +77,12 @@ def isolation_level(read_committed: bool) -> pb.IsolationLevel:
     if read_committed:
         return pb.ISOLATION_LEVEL_READ_COMMITTED
     return pb.ISOLATION_LEVEL_READ_UNCOMMITTED
+
+
+def codec(compression: Compression | None) -> producer_pb2.Compression:
+    if not isinstance(compression, str | None) or compression not in _CODECS:
+        raise ValueError(f"compression must be one of {list(_CODECS)}, got {compression!r}")
+    return _CODECS[compression]
 
 
 def check_integer(subject: str, value: int, minimum: int, maximum: int = 2**31 - 1) -> None:
@@ -137,32 +94,7 @@ def check_integer(subject: str, value: int, minimum: int, maximum: int = 2**31 -
         raise ValueError(f"{subject} must be <= {maximum}, got {value}")
 
 
-def _encode_headers(headers: Headers) -> list[pb.Header]:
-    pairs = list(headers.items() if isinstance(headers, Mapping) else headers)
-    if not all(isinstance(pair, (tuple, list)) for pair in pairs):
-        raise TypeError(f"headers must be a mapping or (name, value) pairs, got {headers!r}")
-    return [pb.Header(name=name, value=_bytes(f"header {name}", data)) for name, data in pairs]
-
-
-def _headers(record: pb.Record) -> tuple[tuple[str, bytes | None], ...]:
-    return tuple((header.name, _value(header)) for header in record.headers)
-
-
-def _value(message: pb.Record | pb.Header) -> bytes | None:
-    return message.value if message.HasField("value") else None
-
-
-def _bytes(subject: str, data: Data) -> bytes | None:
-    if data is None:
-        return None
-    if isinstance(data, str):
-        return data.encode()
-    if isinstance(data, (bytes, bytearray, memoryview)):
-        return bytes(data)
-    raise TypeError(f"{subject} must be str, bytes or None, got {type(data).__name__}")
-
-
-def _epoch_ms(time: datetime) -> int:
+def epoch_ms(time: datetime) -> int:
     if not isinstance(time, datetime):
         raise TypeError(f"timestamp must be a datetime, got {time!r}")
     return (time.astimezone(UTC) - _EPOCH) // _MILLISECOND

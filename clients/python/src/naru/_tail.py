@@ -1,13 +1,15 @@
 """Reads a topic without a group."""
 
 from collections import deque
+from collections.abc import Iterator
 
 import grpc
 
 from naru._cluster import Cluster, Retry
+from naru._decoding import Records, records_of
 from naru._notices import Notices
 from naru._reader import Reader
-from naru._records import Record, decode
+from naru._records import Record
 from naru._stream import EndOfStream, Stream
 from naru._wait import Operation, run, until
 from naru.v1 import consumer_pb2 as pb
@@ -21,13 +23,17 @@ class TailReader(Reader):
 
     def __init__(self, cluster: Cluster, request: pb.TailRequest, notices: Notices) -> None:
         super().__init__(cluster, f"tail {request.topic}")
+        # Records that a loop can have without waiting. At their end, it calls `next_record`.
+        self.ready: Iterator[Record] = iter(())
         self._request = request
         self._notices = notices
         self._frames: deque[pb.TailResponse] = deque()
         self._has_batch = False
 
-    def next_batch(self) -> Operation[list[Record]]:
-        """Wait for records. Return none after `stop`, or at the end of a bounded read."""
+    def next_record(self) -> Operation[Record | None]:
+        """Wait for a record. Return None after `stop`, or at the end of a bounded read."""
+        if (record := next(self.ready, None)) is not None:
+            return record
         self.start()
         self._has_batch = False
         self._changed.notify()
@@ -36,19 +42,26 @@ class TailReader(Reader):
                 self._changed, lambda: self._frames or self.is_stopping or self.has_ended
             )
             if self.is_stopping:
-                return []
+                return None
             if not self._frames:
                 self.raise_error()
-                return []
+                return None
             frame = self._frames.popleft()
             self._changed.notify()
             for gap in frame.gaps:
                 self._notices.deliver(gap)
             for transaction in frame.open_transactions:
                 self._notices.deliver(transaction)
-            if frame.batch.records:
+            if (records := records_of(self._request.topic, frame.batch)).count:
                 self._has_batch = True
-                return decode(self._request.topic, frame.batch.partition, frame.batch.records)
+                self.ready = self._follow(records)
+                return records.decode(0, 1)[0]
+
+    def _follow(self, records: Records) -> Iterator[Record]:
+        for record in records.iterate(1, records.count):
+            if self.is_stopping:
+                return
+            yield record
 
     def is_busy(self) -> bool:
         return self._has_batch

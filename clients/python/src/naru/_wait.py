@@ -10,8 +10,8 @@ import asyncio
 import math
 import threading
 import time
-from collections.abc import Callable, Generator, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable, Generator
+from contextlib import closing, suppress
 from typing import NamedTuple
 
 # Keeps timeouts within what locks accept. An operation waits again after this time.
@@ -34,15 +34,11 @@ class Signal:
                 limit -= 1
                 wake()
 
-    @contextmanager
-    def subscribe(
-        self, condition: Callable[[], object], wake: Callable[[], None]
-    ) -> Iterator[None]:
+    def subscribe(self, condition: Callable[[], object], wake: Callable[[], None]) -> None:
         self._waiters[wake] = condition
-        try:
-            yield
-        finally:
-            self._waiters.pop(wake, None)
+
+    def unsubscribe(self, wake: Callable[[], None]) -> None:
+        self._waiters.pop(wake, None)
 
 
 class Wait(NamedTuple):
@@ -70,13 +66,14 @@ def until(
 
 
 def run[T](operation: Operation[T]) -> T:
-    with closing(operation):
-        try:
-            while True:
-                _block(next(operation))
-        except StopIteration as stop:
-            result: T = stop.value
-            return result
+    try:
+        while True:
+            _block(next(operation))
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+    finally:
+        operation.close()
 
 
 async def run_async[T](operation: Operation[T]) -> T:
@@ -98,9 +95,12 @@ def _block(wait: Wait) -> None:
     # Looked up for each call, because gevent may patch the module after this one is imported.
     woken = threading.Lock()
     woken.acquire()
-    with wait.signal.subscribe(wait.condition, woken.release):
+    try:
+        wait.signal.subscribe(wait.condition, woken.release)
         if not wait.condition():
             woken.acquire(timeout=min(wait.timeout, _MAX_BLOCK))
+    finally:
+        wait.signal.unsubscribe(woken.release)
 
 
 async def _suspend(wait: Wait) -> None:
@@ -113,8 +113,9 @@ async def _suspend(wait: Wait) -> None:
 
     timer = loop.call_later(wait.timeout, woken.set)
     try:
-        with wait.signal.subscribe(wait.condition, wake):
-            if not wait.condition():
-                await woken.wait()
+        wait.signal.subscribe(wait.condition, wake)
+        if not wait.condition():
+            await woken.wait()
     finally:
+        wait.signal.unsubscribe(wake)
         timer.cancel()

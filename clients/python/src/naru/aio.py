@@ -10,13 +10,16 @@ import inspect
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from datetime import datetime, timedelta
+from typing import Self, override
 
 from naru import _admin
 from naru._admin import PartitionLag
-from naru._base import BaseClient, Handle, entry_of
+from naru._base import BaseClient, Handle
 from naru._consumer import GroupReader
-from naru._producer import ProduceFuture
-from naru._records import Data, Delivery, Headers, Record, RecordMetadata, Start, decode_delivery
+from naru._decoding import decode_delivery
+from naru._encoding import entry_of
+from naru._future import ProduceFuture
+from naru._records import Data, Delivery, Headers, Record, RecordMetadata, Start
 from naru._tail import TailReader
 from naru._wait import run_async
 from naru._worker import Worker
@@ -36,27 +39,48 @@ async def _share_loop() -> None:
         _slice_ends = time.monotonic() + _TIME_SLICE
 
 
-class Consumer(Handle[GroupReader]):
-    """A member of a consumer group, from `Client.consume`. See `naru.Consumer`.
-
-    Cancelling a task in the middle of a record leaves that record unfinished. To stop without
-    repeating work, call `close`, and then wait for the task.
-    """
-
-    async def __aenter__(self) -> Consumer:
+class _Iterator[ReaderT: GroupReader | TailReader](Handle[ReaderT]):
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *exc_info: object) -> None:
         await run_async(self._abandon())
 
     async def __aiter__(self) -> AsyncIterator[Record]:
-        """Yield records until the consumer is closed. Asking for the next one commits a record."""
+        """Yield records until the reader is closed. Leaving the loop closes it."""
         reader = self._reader
         async with self:
-            while records := await run_async(reader.next_batch(1, 0)):
-                for record in reader.iterate(records[0], _slice_ends):
+            while record := await run_async(reader.next_record()):
+                while record:
                     yield record
-                await _share_loop()
+                    if time.monotonic() >= _slice_ends:
+                        await self._share_loop()
+                    record = next(reader.ready, None)
+
+    async def __anext__(self) -> Record:
+        """Wait for a record. A consumer commits the previous one. A cancelled call takes none."""
+        if time.monotonic() >= _slice_ends:
+            await self._share_loop()
+        if record := next(self._reader.ready, None) or await run_async(self._next()):
+            return record
+        raise StopAsyncIteration
+
+    async def _share_loop(self) -> None:
+        await _share_loop()
+
+
+class Consumer(_Iterator[GroupReader]):
+    """A member of a consumer group, from `Client.consume`. See `naru.Consumer`.
+
+    Cancelling a task in the middle of a record leaves that record unfinished. To stop without
+    repeating work, call `close`, and then wait for the task.
+    """
+
+    @override
+    async def _share_loop(self) -> None:
+        # A cancellation while other tasks run must not leave a finished record uncommitted.
+        self._reader.finish_record()
+        await _share_loop()
 
     async def batches(
         self, max_records: int = 500, timeout: float = 0.1
@@ -86,24 +110,8 @@ class Consumer(Handle[GroupReader]):
         await run_async(self._close())
 
 
-class Tail(Handle[TailReader]):
-    """The records of a topic, from `Client.tail`. Leaving a loop or a `with` block closes it."""
-
-    async def __aenter__(self) -> Tail:
-        return self
-
-    async def __aexit__(self, *exc_info: object) -> None:
-        await run_async(self._abandon())
-
-    async def __aiter__(self) -> AsyncIterator[Record]:
-        reader = self._reader
-        async with self:
-            while records := await run_async(reader.next_batch()):
-                for record in records:
-                    if reader.is_stopping:
-                        return
-                    yield record
-                    await _share_loop()
+class Tail(_Iterator[TailReader]):
+    """An iterator over a topic, from `Client.tail`. Leaving a loop or a `with` block closes it."""
 
     async def close(self) -> None:
         """End the loop, even while it waits."""

@@ -73,7 +73,7 @@ def work(client):
 def run_naru():
     import naru
 
-    with naru.Client(addresses) as client:
+    with naru.Client(addresses, compression=None if compression == "none" else compression) as client:
         meter, seen, checksum = None, 0, 0
         if load == "consume-batches":
             with client.consume(topic, group=GROUP) as consumer:
