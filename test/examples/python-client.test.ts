@@ -103,7 +103,9 @@ with naru.Client() as client:
 )
 
 describe.skipIf(!isPrepared('python'))('on a cluster with TLS and login', () => {
-  const readme = readFileSync(join(library, 'README.md'), 'utf8')
+  // python-servers.test.ts runs this section.
+  const recipes = /^## Use Celery or a process pool\n.*?(?=^## )/ms
+  const readme = readFileSync(join(library, 'README.md'), 'utf8').replace(recipes, '')
   const snippets = [
     ...readme.matchAll(/^## ([^\n]+)\n.*?```python\n(.*?)```\n\n```text\n(.*?)```/gms),
   ].map(([, title = '', code = '', output = '']) => ({ title, code, output }))

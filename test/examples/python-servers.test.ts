@@ -1,11 +1,14 @@
-// The library in clients/python, inside the web servers in which applications run it.
-import { spawn } from 'node:child_process'
+// The library in clients/python, inside the web servers and worker pools in which applications run it.
+import { execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
 import { type Client, connect } from '@naru/client'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { fromPyPi } from '../connectors/servers/install.ts'
@@ -19,6 +22,7 @@ const packages = [
   'uvicorn==0.59.1',
   'gunicorn==27.0.1',
   'gevent==26.9.0',
+  'celery==5.7.0',
   // gunicorn's gevent worker imports it without declaring it.
   'packaging==26.4',
   'grpcio==1.86.1',
@@ -32,12 +36,16 @@ let python: string
 let brokers: string
 let kafka: Client
 
+function environment(): NodeJS.ProcessEnv {
+  const library = { PYTHONPATH: join(root, 'clients/python/src'), PYTHONDONTWRITEBYTECODE: '1' }
+  return { ...process.env, ...library, NARU_GRPC: brokers }
+}
+
 /** Starts `python -m ARGS`, which must listen on a port of its choice and log the URL. */
 async function startServer(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
-  const library = { PYTHONPATH: join(root, 'clients/python/src'), PYTHONDONTWRITEBYTECODE: '1' }
   const child = spawn(python, ['-m', ...args], {
     cwd: join(import.meta.dirname, 'python-servers'),
-    env: { ...process.env, ...library, ...env, NARU_GRPC: brokers },
+    env: { ...environment(), ...env },
     stdio: ['ignore', 'ignore', 'pipe'],
     detached: true,
   })
@@ -116,6 +124,63 @@ describe.skipIf(!isPrepared('python'))('clients/python', () => {
     kafka = resources.use(await connect(cluster.bootstrap))
   })
   afterAll(() => resources.disposeAsync())
+
+  describe("with the README's recipes", () => {
+    const readme = readFileSync(join(root, 'clients/python/README.md'), 'utf8')
+    const programs = [...readme.matchAll(/```python\n(.*?)```/gs)].map(([, code = '']) => code)
+    const run = promisify(execFile)
+    const pages = (count: number) => Array.from({ length: count }, (_, n) => `/page/${n}`).sort()
+
+    /** Saves the recipe that has `marker` as tasks.py, with a topic of its own. */
+    async function prepare(marker: string, edit = (code: string) => code) {
+      const directory = mkdtempDisposableSync(join(tmpdir(), 'naru-recipe-'))
+      onTestFinished(() => directory.remove())
+      const topic = await createTopic(1)
+      const code = programs.find((program) => program.includes(marker)) ?? ''
+      writeFileSync(join(directory.path, 'tasks.py'), edit(code.replace('visits', topic)))
+      const values = async () => (await stored(topic)).map((line) => line.split(' ')[1]).sort()
+      return { options: { cwd: directory.path, env: environment() }, values }
+    }
+
+    it.each(['fork', 'forkserver'])('stores every record of a pool that uses %s', async (kind) => {
+      const { options, values } = await prepare('.Pool(', (code) =>
+        code.replace('.Pool(', `.get_context("${kind}").Pool(`),
+      )
+      await run(python, ['tasks.py'], options)
+      expect(await values()).toEqual(pages(200))
+    })
+
+    it('sends the records of a forked worker that never flushes or exits', async () => {
+      const { options, values } = await prepare('.Pool(', (code) =>
+        code.replace('.Pool(', '.get_context("fork").Pool(').replace('pool.close()', 'input()'),
+      )
+      const pool = spawn(python, ['tasks.py'], { ...options, stdio: ['pipe', 'ignore', 'ignore'] })
+      onTestFinished(() => void pool.stdin.end())
+      await expect.poll(values).toEqual(pages(200))
+    })
+
+    it('stores every record of Celery workers that are replaced and stopped', async () => {
+      const { options, values } = await prepare('celery.Celery')
+      mkdirSync(join(options.cwd, 'queue'))
+      const config = `broker_url = "filesystem://"
+broker_transport_options = {"data_folder_in": "queue", "data_folder_out": "queue"}
+worker_prefetch_multiplier = 0`
+      writeFileSync(join(options.cwd, 'settings.py'), config)
+      const env = { ...options.env, CELERY_CONFIG_MODULE: 'settings' }
+      const enqueue = 'import tasks\nfor n in range(100): tasks.record_visit.delay(f"/page/{n}")'
+      await run(python, ['-c', enqueue], { ...options, env })
+
+      const args = '-m celery -A tasks worker -c 2 --max-tasks-per-child 15 -l INFO'.split(' ')
+      const worker = spawn(python, args, { ...options, env, detached: true })
+      const closed = once(worker, 'close')
+      onTestFailed(() => void process.kill(-(worker.pid as number), 'SIGKILL'))
+      let finished = 0
+      for await (const line of createInterface({ input: worker.stderr }))
+        if (line.includes(' succeeded in ') && ++finished === 100) worker.kill('SIGTERM')
+      await closed
+      expect(await values()).toEqual(pages(100))
+    })
+  })
 
   describe('in FastAPI under uvicorn', () => {
     const uvicorn = ['uvicorn', 'asgi:app', '--port', '0']
