@@ -307,13 +307,13 @@ func TestPlannedStop(t *testing.T) {
 func TestTail(t *testing.T) {
 	script(t, "resumes at the cursor, with its options", func(t *testing.T, c *cluster) {
 		r := c.tail(naru.FromTime(time.UnixMilli(5)), naru.ReadUncommitted(), naru.UntilEnd())
-		c.accept("cursor: 'a'", "cursor: 'b'"+batch(0, 1, 2)).end(codes.Internal)
+		c.accept("cursor: 'a'", "cursor: 'b,c'", "cursor_updates {index: 1 item: 'd'}"+batch(0, 1, 2)).end(codes.Internal)
 		r.finish(1, nil)
 		r.finish(2, nil)
 		s := c.accept()
-		s.match(s.first, `topic: 't' cursor: 'b' position {timestamp_ms: 5} until_end: true
+		s.match(s.first, `topic: 't' cursor: 'b,d' position {timestamp_ms: 5} until_end: true
 			isolation_level: ISOLATION_LEVEL_READ_UNCOMMITTED continue_at_gaps: true
-			record_format: RECORD_FORMAT_PACKED`)
+			record_format: RECORD_FORMAT_PACKED incremental_cursor: true`)
 		s.end(codes.OK)
 		equal(t, <-r.done, nil)
 	})

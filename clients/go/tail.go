@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"strings"
 
 	"naru.dev/naru/narupb"
 )
@@ -17,6 +18,7 @@ func (c *Client) Tail(
 	return func(yield func(Record, error) bool) {
 		request := &narupb.TailRequest{
 			Topic: topic, IsolationLevel: readCommitted, ContinueAtGaps: true, RecordFormat: packedFormat,
+			IncrementalCursor: true,
 		}
 		config := &tailConfig{request, notices{stopAtGap, c.logOpenTransaction}}
 		for _, opt := range opts {
@@ -24,7 +26,9 @@ func (c *Client) Tail(
 		}
 		// A callback's error bypasses the retries.
 		var noticeErr error
+		var position tailCursor
 		err := c.retryWhileOpen(ctx, "tail "+topic, firstFrameTimeout, func(ctx context.Context, a *attempt) error {
+			request.Cursor = strings.Join(position, ",")
 			stream, err := narupb.NewConsumerServiceClient(a.conn).Tail(a.ctx, request)
 			if err != nil {
 				return err
@@ -41,6 +45,9 @@ func (c *Client) Tail(
 				if err != nil {
 					return err
 				}
+				if err := position.advance(response); err != nil {
+					return err
+				}
 				if noticeErr = config.all(ctx, response); noticeErr != nil {
 					return nil
 				}
@@ -53,11 +60,31 @@ func (c *Client) Tail(
 						return nil
 					}
 				}
-				request.Cursor = cmp.Or(response.Cursor, request.Cursor)
 			}
 		})
 		if err := cmp.Or(err, noticeErr); err != nil {
 			yield(Record{}, cmp.Or(ctx.Err(), err))
 		}
 	}
+}
+
+// tailCursor is a cursor, split at its commas.
+type tailCursor []string
+
+// advance moves the cursor past a response. After an error, it is unchanged.
+func (c *tailCursor) advance(response *narupb.TailResponse) error {
+	items := *c
+	if response.Cursor != "" {
+		items = strings.Split(response.Cursor, ",")
+	}
+	for _, update := range response.CursorUpdates {
+		if update.Index < 0 || int(update.Index) >= len(items) {
+			return errMalformed
+		}
+	}
+	for _, update := range response.CursorUpdates {
+		items[update.Index] = update.Item
+	}
+	*c = items
+	return nil
 }

@@ -39,6 +39,7 @@ interface Request {
   readonly limit?: number
   readonly continueAtGaps?: boolean
   readonly untilEnd?: boolean
+  readonly incrementalCursor?: boolean
 }
 
 /** What a stream has delivered so far. */
@@ -70,10 +71,12 @@ function tail(request: Request = {}): Received {
   const received = new Received()
   const call = stub.openStream('Tail', { topic, ...request })
   onTestFinished(() => call.cancel())
-  call.on('data', ({ batch, cursor, gaps }) => {
+  call.on('data', ({ batch, cursor, cursorUpdates, gaps }) => {
     for (const { kind } of gaps) received.gaps.push(kind.replace('GAP_KIND_', '').toLowerCase())
     for (const { value } of batch?.records ?? []) received.values.push(String(value))
-    received.cursor = cursor
+    const items = (request.incrementalCursor ? cursor || received.cursor : cursor).split(',')
+    for (const { index, item } of cursorUpdates) items[index] = item
+    received.cursor = items.join()
   })
   call.on('error', () => {})
   call.on('status', ({ code }) => {
@@ -150,6 +153,11 @@ const rejected = (end: string) => ({ end, values: [], reconnects: false })
 
 describe.each([
   ['Tail', tail, events],
+  [
+    'Tail with cursor updates',
+    (request?: Request) => tail({ ...request, incrementalCursor: true }),
+    tail,
+  ],
   ['the event stream', events, tail],
 ])('%s', (_, open, openOther) => {
   it('resumes within a batch, also through the other interface', async () => {
@@ -259,6 +267,29 @@ it('a bounded Tail reports a position beyond the end, and finishes', async () =>
   const cursor = (await tail().started()).cursor.replace(/:.*/, ':2:9.0,0.0')
   const bounded = await tail({ cursor, continueAtGaps: true, untilEnd: true }).ended()
   expect(bounded).toMatchObject({ end: 'OK', gaps: ['truncated'], values: ['a'] })
+})
+
+it('a Tail with cursor updates sends only what has moved', async () => {
+  const partitions = 100
+  await client.admin.createPartitions(topic, partitions)
+  await produce(partitions - 1, 'last')
+  await using producer = client.producer()
+  const sends = Array.from({ length: partitions - 1 }, (_, partition) =>
+    producer.send({ topic, partition, value: 'a' }),
+  )
+  await Promise.all(sends)
+  const request = { topic, position: { earliest: {} }, untilEnd: true }
+  const read = (incrementalCursor: boolean) =>
+    Array.fromAsync(stub.watch('Tail', { ...request, incrementalCursor }))
+  const messages = await read(true)
+  const [start, ...others] = messages.filter(({ cursor }) => cursor !== '')
+  const updates = messages.flatMap(
+    ({ cursorUpdates }) => cursorUpdates as { index: number; item: string }[],
+  )
+  expect([others.length, updates.length]).toEqual([0, partitions])
+  const items = String(start?.['cursor']).split(',')
+  for (const { index, item } of updates) items[index] = item
+  expect(items.join()).toBe((await read(false)).at(-1)?.['cursor'])
 })
 
 it('both interfaces detect a log that was truncated and has grown again', async () => {

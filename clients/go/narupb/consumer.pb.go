@@ -294,9 +294,12 @@ type TailRequest struct {
 	// Reports gaps in the responses and continues after them, instead of failing.
 	ContinueAtGaps bool `protobuf:"varint,8,opt,name=continue_at_gaps,json=continueAtGaps,proto3" json:"continue_at_gaps,omitempty"`
 	// The format of the records in the responses.
-	RecordFormat  RecordFormat `protobuf:"varint,9,opt,name=record_format,json=recordFormat,proto3,enum=naru.v1.RecordFormat" json:"record_format,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RecordFormat RecordFormat `protobuf:"varint,9,opt,name=record_format,json=recordFormat,proto3,enum=naru.v1.RecordFormat" json:"record_format,omitempty"`
+	// Asks for `cursor_updates` in place of most cursors. A cursor has an item for each partition, so
+	// set this for topics with hundreds of them.
+	IncrementalCursor bool `protobuf:"varint,10,opt,name=incremental_cursor,json=incrementalCursor,proto3" json:"incremental_cursor,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *TailRequest) Reset() {
@@ -392,6 +395,13 @@ func (x *TailRequest) GetRecordFormat() RecordFormat {
 	return RecordFormat_RECORD_FORMAT_UNSPECIFIED
 }
 
+func (x *TailRequest) GetIncrementalCursor() bool {
+	if x != nil {
+		return x.IncrementalCursor
+	}
+	return false
+}
+
 // Response message for Tail.
 type TailResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -399,13 +409,17 @@ type TailResponse struct {
 	// start, after transaction markers, and at least every three seconds as a keepalive.
 	Batch *PartitionRecords `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
 	// The position after this message, in all partitions. Opaque. Empty until the start is known.
+	// With `incremental_cursor`, also empty unless it replaces the whole cursor.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// The gaps that `cursor` has just passed. Set only with `continue_at_gaps`.
 	Gaps []*Gap `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// Transactions that hold up the stream, or at which `until_end` ends it.
 	OpenTransactions []*OpenTransaction `protobuf:"bytes,4,rep,name=open_transactions,json=openTransactions,proto3" json:"open_transactions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// With `incremental_cursor`, how this message changes the last cursor. Keep that cursor split at
+	// its commas, apply the updates, and join the items with commas to resume.
+	CursorUpdates []*CursorUpdate `protobuf:"bytes,5,rep,name=cursor_updates,json=cursorUpdates,proto3" json:"cursor_updates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TailResponse) Reset() {
@@ -466,6 +480,68 @@ func (x *TailResponse) GetOpenTransactions() []*OpenTransaction {
 	return nil
 }
 
+func (x *TailResponse) GetCursorUpdates() []*CursorUpdate {
+	if x != nil {
+		return x.CursorUpdates
+	}
+	return nil
+}
+
+// A new value for one of the comma-separated items of a cursor.
+type CursorUpdate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The zero-based index of the item.
+	Index int32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	// The item. Opaque.
+	Item          string `protobuf:"bytes,2,opt,name=item,proto3" json:"item,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CursorUpdate) Reset() {
+	*x = CursorUpdate{}
+	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CursorUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CursorUpdate) ProtoMessage() {}
+
+func (x *CursorUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CursorUpdate.ProtoReflect.Descriptor instead.
+func (*CursorUpdate) Descriptor() ([]byte, []int) {
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CursorUpdate) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CursorUpdate) GetItem() string {
+	if x != nil {
+		return x.Item
+	}
+	return ""
+}
+
 // A place where the log no longer continues what a reader has read. Offsets that compaction has
 // removed, transaction markers and aborted records are not gaps.
 type Gap struct {
@@ -486,7 +562,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	mi := &file_naru_v1_consumer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +574,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[4]
+	mi := &file_naru_v1_consumer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +587,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{4}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Gap) GetTopic() string {
@@ -567,7 +643,7 @@ type OpenTransaction struct {
 
 func (x *OpenTransaction) Reset() {
 	*x = OpenTransaction{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[5]
+	mi := &file_naru_v1_consumer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +655,7 @@ func (x *OpenTransaction) String() string {
 func (*OpenTransaction) ProtoMessage() {}
 
 func (x *OpenTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[5]
+	mi := &file_naru_v1_consumer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +668,7 @@ func (x *OpenTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTransaction.ProtoReflect.Descriptor instead.
 func (*OpenTransaction) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{5}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OpenTransaction) GetTopic() string {
@@ -645,7 +721,7 @@ type ConsumeRequest struct {
 
 func (x *ConsumeRequest) Reset() {
 	*x = ConsumeRequest{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[6]
+	mi := &file_naru_v1_consumer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +733,7 @@ func (x *ConsumeRequest) String() string {
 func (*ConsumeRequest) ProtoMessage() {}
 
 func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[6]
+	mi := &file_naru_v1_consumer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +746,7 @@ func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{6}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ConsumeRequest) GetFrame() isConsumeRequest_Frame {
@@ -855,7 +931,7 @@ type ConsumeStart struct {
 
 func (x *ConsumeStart) Reset() {
 	*x = ConsumeStart{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[7]
+	mi := &file_naru_v1_consumer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +943,7 @@ func (x *ConsumeStart) String() string {
 func (*ConsumeStart) ProtoMessage() {}
 
 func (x *ConsumeStart) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[7]
+	mi := &file_naru_v1_consumer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +956,7 @@ func (x *ConsumeStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeStart.ProtoReflect.Descriptor instead.
 func (*ConsumeStart) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{7}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ConsumeStart) GetGroup() string {
@@ -973,7 +1049,7 @@ type Processed struct {
 
 func (x *Processed) Reset() {
 	*x = Processed{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[8]
+	mi := &file_naru_v1_consumer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1061,7 @@ func (x *Processed) String() string {
 func (*Processed) ProtoMessage() {}
 
 func (x *Processed) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[8]
+	mi := &file_naru_v1_consumer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1074,7 @@ func (x *Processed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Processed.ProtoReflect.Descriptor instead.
 func (*Processed) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{8}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Processed) GetOffsets() []*PartitionOffset {
@@ -1017,7 +1093,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[9]
+	mi := &file_naru_v1_consumer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1105,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[9]
+	mi := &file_naru_v1_consumer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1118,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{9}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{10}
 }
 
 // Suspends delivery from partitions. In-flight batches may still arrive.
@@ -1056,7 +1132,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[10]
+	mi := &file_naru_v1_consumer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1144,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[10]
+	mi := &file_naru_v1_consumer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1157,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{10}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Pause) GetPartitions() []*TopicPartition {
@@ -1102,7 +1178,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[11]
+	mi := &file_naru_v1_consumer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1190,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[11]
+	mi := &file_naru_v1_consumer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1203,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{11}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Resume) GetPartitions() []*TopicPartition {
@@ -1151,7 +1227,7 @@ type Seek struct {
 
 func (x *Seek) Reset() {
 	*x = Seek{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[12]
+	mi := &file_naru_v1_consumer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1239,7 @@ func (x *Seek) String() string {
 func (*Seek) ProtoMessage() {}
 
 func (x *Seek) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[12]
+	mi := &file_naru_v1_consumer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1252,7 @@ func (x *Seek) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seek.ProtoReflect.Descriptor instead.
 func (*Seek) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{12}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Seek) GetPartition() *TopicPartition {
@@ -1204,7 +1280,7 @@ type Released struct {
 
 func (x *Released) Reset() {
 	*x = Released{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[13]
+	mi := &file_naru_v1_consumer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1292,7 @@ func (x *Released) String() string {
 func (*Released) ProtoMessage() {}
 
 func (x *Released) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[13]
+	mi := &file_naru_v1_consumer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1305,7 @@ func (x *Released) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Released.ProtoReflect.Descriptor instead.
 func (*Released) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{13}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Released) GetPartitions() []*TopicPartition {
@@ -1262,7 +1338,7 @@ type ConsumeResponse struct {
 
 func (x *ConsumeResponse) Reset() {
 	*x = ConsumeResponse{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[14]
+	mi := &file_naru_v1_consumer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1350,7 @@ func (x *ConsumeResponse) String() string {
 func (*ConsumeResponse) ProtoMessage() {}
 
 func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[14]
+	mi := &file_naru_v1_consumer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1363,7 @@ func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{14}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ConsumeResponse) GetFrame() isConsumeResponse_Frame {
@@ -1458,7 +1534,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[15]
+	mi := &file_naru_v1_consumer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1546,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[15]
+	mi := &file_naru_v1_consumer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1559,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{15}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Assigned) GetPartitions() []*PartitionOffset {
@@ -1519,7 +1595,7 @@ type ConsumedBatch struct {
 
 func (x *ConsumedBatch) Reset() {
 	*x = ConsumedBatch{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[16]
+	mi := &file_naru_v1_consumer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1607,7 @@ func (x *ConsumedBatch) String() string {
 func (*ConsumedBatch) ProtoMessage() {}
 
 func (x *ConsumedBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[16]
+	mi := &file_naru_v1_consumer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1620,7 @@ func (x *ConsumedBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumedBatch.ProtoReflect.Descriptor instead.
 func (*ConsumedBatch) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{16}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ConsumedBatch) GetTopic() string {
@@ -1609,7 +1685,7 @@ type Revoking struct {
 
 func (x *Revoking) Reset() {
 	*x = Revoking{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[17]
+	mi := &file_naru_v1_consumer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1697,7 @@ func (x *Revoking) String() string {
 func (*Revoking) ProtoMessage() {}
 
 func (x *Revoking) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[17]
+	mi := &file_naru_v1_consumer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1710,7 @@ func (x *Revoking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoking.ProtoReflect.Descriptor instead.
 func (*Revoking) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{17}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Revoking) GetPartitions() []*TopicPartition {
@@ -1662,7 +1738,7 @@ type Revoked struct {
 
 func (x *Revoked) Reset() {
 	*x = Revoked{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[18]
+	mi := &file_naru_v1_consumer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1750,7 @@ func (x *Revoked) String() string {
 func (*Revoked) ProtoMessage() {}
 
 func (x *Revoked) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[18]
+	mi := &file_naru_v1_consumer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1763,7 @@ func (x *Revoked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoked.ProtoReflect.Descriptor instead.
 func (*Revoked) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{18}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Revoked) GetPartitions() []*TopicPartition {
@@ -1706,7 +1782,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[19]
+	mi := &file_naru_v1_consumer_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1794,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[19]
+	mi := &file_naru_v1_consumer_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1807,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{19}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{20}
 }
 
 // Reports an automatic commit. If a partition is later assigned at a lower offset, the group was
@@ -1746,7 +1822,7 @@ type AutoCommitted struct {
 
 func (x *AutoCommitted) Reset() {
 	*x = AutoCommitted{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	mi := &file_naru_v1_consumer_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1758,7 +1834,7 @@ func (x *AutoCommitted) String() string {
 func (*AutoCommitted) ProtoMessage() {}
 
 func (x *AutoCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[20]
+	mi := &file_naru_v1_consumer_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1771,7 +1847,7 @@ func (x *AutoCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoCommitted.ProtoReflect.Descriptor instead.
 func (*AutoCommitted) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{20}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AutoCommitted) GetOffsets() []*PartitionOffset {
@@ -1794,7 +1870,7 @@ type Idle struct {
 
 func (x *Idle) Reset() {
 	*x = Idle{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[21]
+	mi := &file_naru_v1_consumer_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +1882,7 @@ func (x *Idle) String() string {
 func (*Idle) ProtoMessage() {}
 
 func (x *Idle) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[21]
+	mi := &file_naru_v1_consumer_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +1895,7 @@ func (x *Idle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Idle.ProtoReflect.Descriptor instead.
 func (*Idle) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{21}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{22}
 }
 
 // Request message for CommitOffsets.
@@ -1835,7 +1911,7 @@ type CommitOffsetsRequest struct {
 
 func (x *CommitOffsetsRequest) Reset() {
 	*x = CommitOffsetsRequest{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[22]
+	mi := &file_naru_v1_consumer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1923,7 @@ func (x *CommitOffsetsRequest) String() string {
 func (*CommitOffsetsRequest) ProtoMessage() {}
 
 func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[22]
+	mi := &file_naru_v1_consumer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1936,7 @@ func (x *CommitOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{22}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CommitOffsetsRequest) GetGroup() string {
@@ -1886,7 +1962,7 @@ type CommitOffsetsResponse struct {
 
 func (x *CommitOffsetsResponse) Reset() {
 	*x = CommitOffsetsResponse{}
-	mi := &file_naru_v1_consumer_proto_msgTypes[23]
+	mi := &file_naru_v1_consumer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1974,7 @@ func (x *CommitOffsetsResponse) String() string {
 func (*CommitOffsetsResponse) ProtoMessage() {}
 
 func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_naru_v1_consumer_proto_msgTypes[23]
+	mi := &file_naru_v1_consumer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +1987,7 @@ func (x *CommitOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CommitOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{23}
+	return file_naru_v1_consumer_proto_rawDescGZIP(), []int{24}
 }
 
 var File_naru_v1_consumer_proto protoreflect.FileDescriptor
@@ -1934,7 +2010,7 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12(\n" +
 	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\x12,\n" +
 	"\x12last_stable_offset\x18\x05 \x01(\x03R\x10lastStableOffset\x12.\n" +
-	"\x06packed\x18\x06 \x01(\v2\x16.naru.v1.PackedRecordsR\x06packed\"\xe5\x02\n" +
+	"\x06packed\x18\x06 \x01(\v2\x16.naru.v1.PackedRecordsR\x06packed\"\x94\x03\n" +
 	"\vTailRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1946,12 +2022,18 @@ const file_naru_v1_consumer_proto_rawDesc = "" +
 	"\x0fisolation_level\x18\x06 \x01(\x0e2\x17.naru.v1.IsolationLevelR\x0eisolationLevel\x12\x16\n" +
 	"\x06cursor\x18\a \x01(\tR\x06cursor\x12(\n" +
 	"\x10continue_at_gaps\x18\b \x01(\bR\x0econtinueAtGaps\x12:\n" +
-	"\rrecord_format\x18\t \x01(\x0e2\x15.naru.v1.RecordFormatR\frecordFormat\"\xc0\x01\n" +
+	"\rrecord_format\x18\t \x01(\x0e2\x15.naru.v1.RecordFormatR\frecordFormat\x12-\n" +
+	"\x12incremental_cursor\x18\n" +
+	" \x01(\bR\x11incrementalCursor\"\xfe\x01\n" +
 	"\fTailResponse\x12/\n" +
 	"\x05batch\x18\x01 \x01(\v2\x19.naru.v1.PartitionRecordsR\x05batch\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12 \n" +
 	"\x04gaps\x18\x03 \x03(\v2\f.naru.v1.GapR\x04gaps\x12E\n" +
-	"\x11open_transactions\x18\x04 \x03(\v2\x18.naru.v1.OpenTransactionR\x10openTransactions\"\x98\x01\n" +
+	"\x11open_transactions\x18\x04 \x03(\v2\x18.naru.v1.OpenTransactionR\x10openTransactions\x12<\n" +
+	"\x0ecursor_updates\x18\x05 \x03(\v2\x15.naru.v1.CursorUpdateR\rcursorUpdates\"8\n" +
+	"\fCursorUpdate\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x12\n" +
+	"\x04item\x18\x02 \x01(\tR\x04item\"\x98\x01\n" +
 	"\x03Gap\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12$\n" +
@@ -2071,107 +2153,109 @@ func file_naru_v1_consumer_proto_rawDescGZIP() []byte {
 }
 
 var file_naru_v1_consumer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_naru_v1_consumer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_naru_v1_consumer_proto_goTypes = []any{
 	(GapKind)(0),                  // 0: naru.v1.GapKind
 	(*FetchRequest)(nil),          // 1: naru.v1.FetchRequest
 	(*FetchResponse)(nil),         // 2: naru.v1.FetchResponse
 	(*TailRequest)(nil),           // 3: naru.v1.TailRequest
 	(*TailResponse)(nil),          // 4: naru.v1.TailResponse
-	(*Gap)(nil),                   // 5: naru.v1.Gap
-	(*OpenTransaction)(nil),       // 6: naru.v1.OpenTransaction
-	(*ConsumeRequest)(nil),        // 7: naru.v1.ConsumeRequest
-	(*ConsumeStart)(nil),          // 8: naru.v1.ConsumeStart
-	(*Processed)(nil),             // 9: naru.v1.Processed
-	(*Commit)(nil),                // 10: naru.v1.Commit
-	(*Pause)(nil),                 // 11: naru.v1.Pause
-	(*Resume)(nil),                // 12: naru.v1.Resume
-	(*Seek)(nil),                  // 13: naru.v1.Seek
-	(*Released)(nil),              // 14: naru.v1.Released
-	(*ConsumeResponse)(nil),       // 15: naru.v1.ConsumeResponse
-	(*Assigned)(nil),              // 16: naru.v1.Assigned
-	(*ConsumedBatch)(nil),         // 17: naru.v1.ConsumedBatch
-	(*Revoking)(nil),              // 18: naru.v1.Revoking
-	(*Revoked)(nil),               // 19: naru.v1.Revoked
-	(*Committed)(nil),             // 20: naru.v1.Committed
-	(*AutoCommitted)(nil),         // 21: naru.v1.AutoCommitted
-	(*Idle)(nil),                  // 22: naru.v1.Idle
-	(*CommitOffsetsRequest)(nil),  // 23: naru.v1.CommitOffsetsRequest
-	(*CommitOffsetsResponse)(nil), // 24: naru.v1.CommitOffsetsResponse
-	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
-	(IsolationLevel)(0),           // 26: naru.v1.IsolationLevel
-	(RecordFormat)(0),             // 27: naru.v1.RecordFormat
-	(*Record)(nil),                // 28: naru.v1.Record
-	(*PackedRecords)(nil),         // 29: naru.v1.PackedRecords
-	(*Position)(nil),              // 30: naru.v1.Position
-	(*PartitionRecords)(nil),      // 31: naru.v1.PartitionRecords
-	(*PartitionOffset)(nil),       // 32: naru.v1.PartitionOffset
-	(*TopicPartition)(nil),        // 33: naru.v1.TopicPartition
-	(*MemberEpoch)(nil),           // 34: naru.v1.MemberEpoch
-	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
+	(*CursorUpdate)(nil),          // 5: naru.v1.CursorUpdate
+	(*Gap)(nil),                   // 6: naru.v1.Gap
+	(*OpenTransaction)(nil),       // 7: naru.v1.OpenTransaction
+	(*ConsumeRequest)(nil),        // 8: naru.v1.ConsumeRequest
+	(*ConsumeStart)(nil),          // 9: naru.v1.ConsumeStart
+	(*Processed)(nil),             // 10: naru.v1.Processed
+	(*Commit)(nil),                // 11: naru.v1.Commit
+	(*Pause)(nil),                 // 12: naru.v1.Pause
+	(*Resume)(nil),                // 13: naru.v1.Resume
+	(*Seek)(nil),                  // 14: naru.v1.Seek
+	(*Released)(nil),              // 15: naru.v1.Released
+	(*ConsumeResponse)(nil),       // 16: naru.v1.ConsumeResponse
+	(*Assigned)(nil),              // 17: naru.v1.Assigned
+	(*ConsumedBatch)(nil),         // 18: naru.v1.ConsumedBatch
+	(*Revoking)(nil),              // 19: naru.v1.Revoking
+	(*Revoked)(nil),               // 20: naru.v1.Revoked
+	(*Committed)(nil),             // 21: naru.v1.Committed
+	(*AutoCommitted)(nil),         // 22: naru.v1.AutoCommitted
+	(*Idle)(nil),                  // 23: naru.v1.Idle
+	(*CommitOffsetsRequest)(nil),  // 24: naru.v1.CommitOffsetsRequest
+	(*CommitOffsetsResponse)(nil), // 25: naru.v1.CommitOffsetsResponse
+	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
+	(IsolationLevel)(0),           // 27: naru.v1.IsolationLevel
+	(RecordFormat)(0),             // 28: naru.v1.RecordFormat
+	(*Record)(nil),                // 29: naru.v1.Record
+	(*PackedRecords)(nil),         // 30: naru.v1.PackedRecords
+	(*Position)(nil),              // 31: naru.v1.Position
+	(*PartitionRecords)(nil),      // 32: naru.v1.PartitionRecords
+	(*PartitionOffset)(nil),       // 33: naru.v1.PartitionOffset
+	(*TopicPartition)(nil),        // 34: naru.v1.TopicPartition
+	(*MemberEpoch)(nil),           // 35: naru.v1.MemberEpoch
+	(*timestamppb.Timestamp)(nil), // 36: google.protobuf.Timestamp
 }
 var file_naru_v1_consumer_proto_depIdxs = []int32{
-	25, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
-	26, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	27, // 2: naru.v1.FetchRequest.record_format:type_name -> naru.v1.RecordFormat
-	28, // 3: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
-	29, // 4: naru.v1.FetchResponse.packed:type_name -> naru.v1.PackedRecords
-	30, // 5: naru.v1.TailRequest.position:type_name -> naru.v1.Position
-	26, // 6: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
-	27, // 7: naru.v1.TailRequest.record_format:type_name -> naru.v1.RecordFormat
-	31, // 8: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
-	5,  // 9: naru.v1.TailResponse.gaps:type_name -> naru.v1.Gap
-	6,  // 10: naru.v1.TailResponse.open_transactions:type_name -> naru.v1.OpenTransaction
-	0,  // 11: naru.v1.Gap.kind:type_name -> naru.v1.GapKind
-	8,  // 12: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
-	9,  // 13: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
-	10, // 14: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
-	11, // 15: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
-	12, // 16: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
-	13, // 17: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
-	14, // 18: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
-	22, // 19: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
-	30, // 20: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
-	26, // 21: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
-	25, // 22: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
-	27, // 23: naru.v1.ConsumeStart.record_format:type_name -> naru.v1.RecordFormat
-	32, // 24: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
-	33, // 25: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
-	33, // 26: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
-	33, // 27: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
-	30, // 28: naru.v1.Seek.to:type_name -> naru.v1.Position
-	33, // 29: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
-	16, // 30: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
-	17, // 31: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
-	18, // 32: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
-	19, // 33: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
-	20, // 34: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
-	22, // 35: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
-	5,  // 36: naru.v1.ConsumeResponse.gap:type_name -> naru.v1.Gap
-	6,  // 37: naru.v1.ConsumeResponse.open_transaction:type_name -> naru.v1.OpenTransaction
-	21, // 38: naru.v1.ConsumeResponse.auto_committed:type_name -> naru.v1.AutoCommitted
-	32, // 39: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
-	28, // 40: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
-	34, // 41: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
-	29, // 42: naru.v1.ConsumedBatch.packed:type_name -> naru.v1.PackedRecords
-	33, // 43: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
-	35, // 44: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
-	33, // 45: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
-	32, // 46: naru.v1.AutoCommitted.offsets:type_name -> naru.v1.PartitionOffset
-	32, // 47: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
-	1,  // 48: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
-	3,  // 49: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
-	7,  // 50: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
-	23, // 51: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
-	2,  // 52: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
-	4,  // 53: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
-	15, // 54: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
-	24, // 55: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
-	52, // [52:56] is the sub-list for method output_type
-	48, // [48:52] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	26, // 0: naru.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
+	27, // 1: naru.v1.FetchRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	28, // 2: naru.v1.FetchRequest.record_format:type_name -> naru.v1.RecordFormat
+	29, // 3: naru.v1.FetchResponse.records:type_name -> naru.v1.Record
+	30, // 4: naru.v1.FetchResponse.packed:type_name -> naru.v1.PackedRecords
+	31, // 5: naru.v1.TailRequest.position:type_name -> naru.v1.Position
+	27, // 6: naru.v1.TailRequest.isolation_level:type_name -> naru.v1.IsolationLevel
+	28, // 7: naru.v1.TailRequest.record_format:type_name -> naru.v1.RecordFormat
+	32, // 8: naru.v1.TailResponse.batch:type_name -> naru.v1.PartitionRecords
+	6,  // 9: naru.v1.TailResponse.gaps:type_name -> naru.v1.Gap
+	7,  // 10: naru.v1.TailResponse.open_transactions:type_name -> naru.v1.OpenTransaction
+	5,  // 11: naru.v1.TailResponse.cursor_updates:type_name -> naru.v1.CursorUpdate
+	0,  // 12: naru.v1.Gap.kind:type_name -> naru.v1.GapKind
+	9,  // 13: naru.v1.ConsumeRequest.start:type_name -> naru.v1.ConsumeStart
+	10, // 14: naru.v1.ConsumeRequest.processed:type_name -> naru.v1.Processed
+	11, // 15: naru.v1.ConsumeRequest.commit:type_name -> naru.v1.Commit
+	12, // 16: naru.v1.ConsumeRequest.pause:type_name -> naru.v1.Pause
+	13, // 17: naru.v1.ConsumeRequest.resume:type_name -> naru.v1.Resume
+	14, // 18: naru.v1.ConsumeRequest.seek:type_name -> naru.v1.Seek
+	15, // 19: naru.v1.ConsumeRequest.released:type_name -> naru.v1.Released
+	23, // 20: naru.v1.ConsumeRequest.idle:type_name -> naru.v1.Idle
+	31, // 21: naru.v1.ConsumeStart.auto_offset_reset:type_name -> naru.v1.Position
+	27, // 22: naru.v1.ConsumeStart.isolation_level:type_name -> naru.v1.IsolationLevel
+	26, // 23: naru.v1.ConsumeStart.processing_timeout:type_name -> google.protobuf.Duration
+	28, // 24: naru.v1.ConsumeStart.record_format:type_name -> naru.v1.RecordFormat
+	33, // 25: naru.v1.Processed.offsets:type_name -> naru.v1.PartitionOffset
+	34, // 26: naru.v1.Pause.partitions:type_name -> naru.v1.TopicPartition
+	34, // 27: naru.v1.Resume.partitions:type_name -> naru.v1.TopicPartition
+	34, // 28: naru.v1.Seek.partition:type_name -> naru.v1.TopicPartition
+	31, // 29: naru.v1.Seek.to:type_name -> naru.v1.Position
+	34, // 30: naru.v1.Released.partitions:type_name -> naru.v1.TopicPartition
+	17, // 31: naru.v1.ConsumeResponse.assigned:type_name -> naru.v1.Assigned
+	18, // 32: naru.v1.ConsumeResponse.batch:type_name -> naru.v1.ConsumedBatch
+	19, // 33: naru.v1.ConsumeResponse.revoking:type_name -> naru.v1.Revoking
+	20, // 34: naru.v1.ConsumeResponse.revoked:type_name -> naru.v1.Revoked
+	21, // 35: naru.v1.ConsumeResponse.committed:type_name -> naru.v1.Committed
+	23, // 36: naru.v1.ConsumeResponse.idle:type_name -> naru.v1.Idle
+	6,  // 37: naru.v1.ConsumeResponse.gap:type_name -> naru.v1.Gap
+	7,  // 38: naru.v1.ConsumeResponse.open_transaction:type_name -> naru.v1.OpenTransaction
+	22, // 39: naru.v1.ConsumeResponse.auto_committed:type_name -> naru.v1.AutoCommitted
+	33, // 40: naru.v1.Assigned.partitions:type_name -> naru.v1.PartitionOffset
+	29, // 41: naru.v1.ConsumedBatch.records:type_name -> naru.v1.Record
+	35, // 42: naru.v1.ConsumedBatch.member:type_name -> naru.v1.MemberEpoch
+	30, // 43: naru.v1.ConsumedBatch.packed:type_name -> naru.v1.PackedRecords
+	34, // 44: naru.v1.Revoking.partitions:type_name -> naru.v1.TopicPartition
+	36, // 45: naru.v1.Revoking.deadline:type_name -> google.protobuf.Timestamp
+	34, // 46: naru.v1.Revoked.partitions:type_name -> naru.v1.TopicPartition
+	33, // 47: naru.v1.AutoCommitted.offsets:type_name -> naru.v1.PartitionOffset
+	33, // 48: naru.v1.CommitOffsetsRequest.offsets:type_name -> naru.v1.PartitionOffset
+	1,  // 49: naru.v1.ConsumerService.Fetch:input_type -> naru.v1.FetchRequest
+	3,  // 50: naru.v1.ConsumerService.Tail:input_type -> naru.v1.TailRequest
+	8,  // 51: naru.v1.ConsumerService.Consume:input_type -> naru.v1.ConsumeRequest
+	24, // 52: naru.v1.ConsumerService.CommitOffsets:input_type -> naru.v1.CommitOffsetsRequest
+	2,  // 53: naru.v1.ConsumerService.Fetch:output_type -> naru.v1.FetchResponse
+	4,  // 54: naru.v1.ConsumerService.Tail:output_type -> naru.v1.TailResponse
+	16, // 55: naru.v1.ConsumerService.Consume:output_type -> naru.v1.ConsumeResponse
+	25, // 56: naru.v1.ConsumerService.CommitOffsets:output_type -> naru.v1.CommitOffsetsResponse
+	53, // [53:57] is the sub-list for method output_type
+	49, // [49:53] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_naru_v1_consumer_proto_init() }
@@ -2180,7 +2264,7 @@ func file_naru_v1_consumer_proto_init() {
 		return
 	}
 	file_naru_v1_record_proto_init()
-	file_naru_v1_consumer_proto_msgTypes[6].OneofWrappers = []any{
+	file_naru_v1_consumer_proto_msgTypes[7].OneofWrappers = []any{
 		(*ConsumeRequest_Start)(nil),
 		(*ConsumeRequest_Processed)(nil),
 		(*ConsumeRequest_Commit)(nil),
@@ -2190,7 +2274,7 @@ func file_naru_v1_consumer_proto_init() {
 		(*ConsumeRequest_Released)(nil),
 		(*ConsumeRequest_Idle)(nil),
 	}
-	file_naru_v1_consumer_proto_msgTypes[14].OneofWrappers = []any{
+	file_naru_v1_consumer_proto_msgTypes[15].OneofWrappers = []any{
 		(*ConsumeResponse_Assigned)(nil),
 		(*ConsumeResponse_Batch)(nil),
 		(*ConsumeResponse_Revoking)(nil),
@@ -2207,7 +2291,7 @@ func file_naru_v1_consumer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_naru_v1_consumer_proto_rawDesc), len(file_naru_v1_consumer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -37,10 +37,13 @@ type ProducerServiceClient interface {
 	// `records[INDEX]`.
 	Produce(ctx context.Context, in *ProduceRequest, opts ...grpc.CallOption) (*ProduceResponse, error)
 	// Like Produce, but pipelined: each partition is written in request order, and responses arrive
-	// in request order. After the first failure, the broker responds to the requests that it has
-	// started, and ends the stream with the status of that failure. To continue without duplicates
-	// or reordering, send the requests that have not succeeded again, in order and with their
-	// idempotency keys, on a new stream.
+	// in request order. The partitions do not wait for each other. If the topic gains partitions, a
+	// retry may thus follow later records with other keys into a partition.
+	//
+	// After the first failure, the broker responds to the requests that it has started, and ends the
+	// stream with the status of that failure. To continue without duplicates or reordering, send the
+	// requests that have not succeeded again, in order and with their idempotency keys, on a new
+	// stream.
 	ProduceStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ProduceRequest, ProduceResponse], error)
 	// Runs transactions, one after another: atomic writes to any topics together with offset commits.
 	// Any error ends the stream, and the end of the stream aborts the open transaction. A commit that
@@ -106,10 +109,13 @@ type ProducerServiceServer interface {
 	// `records[INDEX]`.
 	Produce(context.Context, *ProduceRequest) (*ProduceResponse, error)
 	// Like Produce, but pipelined: each partition is written in request order, and responses arrive
-	// in request order. After the first failure, the broker responds to the requests that it has
-	// started, and ends the stream with the status of that failure. To continue without duplicates
-	// or reordering, send the requests that have not succeeded again, in order and with their
-	// idempotency keys, on a new stream.
+	// in request order. The partitions do not wait for each other. If the topic gains partitions, a
+	// retry may thus follow later records with other keys into a partition.
+	//
+	// After the first failure, the broker responds to the requests that it has started, and ends the
+	// stream with the status of that failure. To continue without duplicates or reordering, send the
+	// requests that have not succeeded again, in order and with their idempotency keys, on a new
+	// stream.
 	ProduceStream(grpc.BidiStreamingServer[ProduceRequest, ProduceResponse]) error
 	// Runs transactions, one after another: atomic writes to any topics together with offset commits.
 	// Any error ends the stream, and the end of the stream aborts the open transaction. A commit that

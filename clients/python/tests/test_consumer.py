@@ -522,6 +522,19 @@ class TailTest(ScriptedTest):
         call.end()
         self.assertEqual(offsets.result(TIMEOUT), list(range(6)))
 
+    def test_resumes_at_the_updated_cursor(self) -> None:
+        offsets = self.spawn(self.offsets, until_end=True)
+        call = self.accept()
+        self.assertTrue(call.receive().incremental_cursor)
+        call.send(cursor="a,b,c")
+        call.send(batch=batch(0, 0, origin=""), cursor_updates=[{"index": 1, "item": "d"}])
+        call.send()
+        call.end(StatusCode.INTERNAL)
+        call = self.accept()
+        self.assertEqual(call.receive().cursor, "a,d,c")
+        call.end()
+        self.assertEqual(offsets.result(TIMEOUT), [0])
+
     def test_reopens_after_an_unexpected_end_until_the_client_is_closed(self) -> None:
         offsets = self.spawn(self.offsets)
         self.accept().end()

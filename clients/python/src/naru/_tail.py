@@ -26,6 +26,9 @@ class TailReader(Reader):
         # Records that a loop can have without waiting. At their end, it calls `next_record`.
         self.ready: Iterator[Record] = iter(())
         self._request = request
+        request.incremental_cursor = True
+        # The cursor after the last frame, split at its commas.
+        self._cursor: list[str] = []
         self._notices = notices
         self._frames: deque[pb.TailResponse] = deque()
         self._has_batch = False
@@ -76,13 +79,17 @@ class TailReader(Reader):
 
     def _open(self, channel: grpc.Channel, retry: Retry) -> _Stream:
         stub = ConsumerServiceStub(channel)
+        self._request.cursor = ",".join(self._cursor)
         return Stream(lambda _: stub.Tail(self._request), retry, read_ahead=2)
 
     def _serve(self, stream: _Stream) -> None:
         try:
             while not self.is_stopping:
                 if (frame := stream.receive()) is not None:
-                    self._request.cursor = frame.cursor
+                    if frame.cursor:
+                        self._cursor = frame.cursor.split(",")
+                    for update in frame.cursor_updates:
+                        self._cursor[update.index] = update.item
                     self._frames.append(frame)
                     self._changed.notify()
                     run(until(self._changed, lambda: not self._frames or self.is_stopping))

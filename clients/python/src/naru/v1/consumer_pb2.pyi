@@ -58,7 +58,7 @@ class FetchResponse(_message.Message):
     def __init__(self, records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., log_start_offset: _Optional[int] = ..., last_stable_offset: _Optional[int] = ..., packed: _Optional[_Union[_record_pb2.PackedRecords, _Mapping]] = ...) -> None: ...
 
 class TailRequest(_message.Message):
-    __slots__ = ("topic", "partitions", "position", "until_end", "limit", "isolation_level", "cursor", "continue_at_gaps", "record_format")
+    __slots__ = ("topic", "partitions", "position", "until_end", "limit", "isolation_level", "cursor", "continue_at_gaps", "record_format", "incremental_cursor")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
@@ -68,6 +68,7 @@ class TailRequest(_message.Message):
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     CONTINUE_AT_GAPS_FIELD_NUMBER: _ClassVar[int]
     RECORD_FORMAT_FIELD_NUMBER: _ClassVar[int]
+    INCREMENTAL_CURSOR_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partitions: _containers.RepeatedScalarFieldContainer[int]
     position: _record_pb2.Position
@@ -77,19 +78,30 @@ class TailRequest(_message.Message):
     cursor: str
     continue_at_gaps: bool
     record_format: _record_pb2.RecordFormat
-    def __init__(self, topic: _Optional[str] = ..., partitions: _Optional[_Iterable[int]] = ..., position: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., until_end: _Optional[bool] = ..., limit: _Optional[int] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., cursor: _Optional[str] = ..., continue_at_gaps: _Optional[bool] = ..., record_format: _Optional[_Union[_record_pb2.RecordFormat, str]] = ...) -> None: ...
+    incremental_cursor: bool
+    def __init__(self, topic: _Optional[str] = ..., partitions: _Optional[_Iterable[int]] = ..., position: _Optional[_Union[_record_pb2.Position, _Mapping]] = ..., until_end: _Optional[bool] = ..., limit: _Optional[int] = ..., isolation_level: _Optional[_Union[_record_pb2.IsolationLevel, str]] = ..., cursor: _Optional[str] = ..., continue_at_gaps: _Optional[bool] = ..., record_format: _Optional[_Union[_record_pb2.RecordFormat, str]] = ..., incremental_cursor: _Optional[bool] = ...) -> None: ...
 
 class TailResponse(_message.Message):
-    __slots__ = ("batch", "cursor", "gaps", "open_transactions")
+    __slots__ = ("batch", "cursor", "gaps", "open_transactions", "cursor_updates")
     BATCH_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     GAPS_FIELD_NUMBER: _ClassVar[int]
     OPEN_TRANSACTIONS_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_UPDATES_FIELD_NUMBER: _ClassVar[int]
     batch: _record_pb2.PartitionRecords
     cursor: str
     gaps: _containers.RepeatedCompositeFieldContainer[Gap]
     open_transactions: _containers.RepeatedCompositeFieldContainer[OpenTransaction]
-    def __init__(self, batch: _Optional[_Union[_record_pb2.PartitionRecords, _Mapping]] = ..., cursor: _Optional[str] = ..., gaps: _Optional[_Iterable[_Union[Gap, _Mapping]]] = ..., open_transactions: _Optional[_Iterable[_Union[OpenTransaction, _Mapping]]] = ...) -> None: ...
+    cursor_updates: _containers.RepeatedCompositeFieldContainer[CursorUpdate]
+    def __init__(self, batch: _Optional[_Union[_record_pb2.PartitionRecords, _Mapping]] = ..., cursor: _Optional[str] = ..., gaps: _Optional[_Iterable[_Union[Gap, _Mapping]]] = ..., open_transactions: _Optional[_Iterable[_Union[OpenTransaction, _Mapping]]] = ..., cursor_updates: _Optional[_Iterable[_Union[CursorUpdate, _Mapping]]] = ...) -> None: ...
+
+class CursorUpdate(_message.Message):
+    __slots__ = ("index", "item")
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    ITEM_FIELD_NUMBER: _ClassVar[int]
+    index: int
+    item: str
+    def __init__(self, index: _Optional[int] = ..., item: _Optional[str] = ...) -> None: ...
 
 class Gap(_message.Message):
     __slots__ = ("topic", "partition", "kind", "offset", "next_offset")

@@ -70,10 +70,13 @@ class ProducerServiceServicer:
 
     def ProduceStream(self, request_iterator, context):
         """Like Produce, but pipelined: each partition is written in request order, and responses arrive
-        in request order. After the first failure, the broker responds to the requests that it has
-        started, and ends the stream with the status of that failure. To continue without duplicates
-        or reordering, send the requests that have not succeeded again, in order and with their
-        idempotency keys, on a new stream.
+        in request order. The partitions do not wait for each other. If the topic gains partitions, a
+        retry may thus follow later records with other keys into a partition.
+
+        After the first failure, the broker responds to the requests that it has started, and ends the
+        stream with the status of that failure. To continue without duplicates or reordering, send the
+        requests that have not succeeded again, in order and with their idempotency keys, on a new
+        stream.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -43,10 +43,13 @@ class ProducerServiceStub:
     """
     ProduceStream: _grpc.StreamStreamMultiCallable[_producer_pb2.ProduceRequest, _producer_pb2.ProduceResponse]
     """Like Produce, but pipelined: each partition is written in request order, and responses arrive
-    in request order. After the first failure, the broker responds to the requests that it has
-    started, and ends the stream with the status of that failure. To continue without duplicates
-    or reordering, send the requests that have not succeeded again, in order and with their
-    idempotency keys, on a new stream.
+    in request order. The partitions do not wait for each other. If the topic gains partitions, a
+    retry may thus follow later records with other keys into a partition.
+
+    After the first failure, the broker responds to the requests that it has started, and ends the
+    stream with the status of that failure. To continue without duplicates or reordering, send the
+    requests that have not succeeded again, in order and with their idempotency keys, on a new
+    stream.
     """
     Transact: _grpc.StreamStreamMultiCallable[_producer_pb2.TransactRequest, _producer_pb2.TransactResponse]
     """Runs transactions, one after another: atomic writes to any topics together with offset commits.
@@ -70,10 +73,13 @@ class ProducerServiceAsyncStub(ProducerServiceStub):
     """
     ProduceStream: _aio.StreamStreamMultiCallable[_producer_pb2.ProduceRequest, _producer_pb2.ProduceResponse]  # type: ignore[assignment]
     """Like Produce, but pipelined: each partition is written in request order, and responses arrive
-    in request order. After the first failure, the broker responds to the requests that it has
-    started, and ends the stream with the status of that failure. To continue without duplicates
-    or reordering, send the requests that have not succeeded again, in order and with their
-    idempotency keys, on a new stream.
+    in request order. The partitions do not wait for each other. If the topic gains partitions, a
+    retry may thus follow later records with other keys into a partition.
+
+    After the first failure, the broker responds to the requests that it has started, and ends the
+    stream with the status of that failure. To continue without duplicates or reordering, send the
+    requests that have not succeeded again, in order and with their idempotency keys, on a new
+    stream.
     """
     Transact: _aio.StreamStreamMultiCallable[_producer_pb2.TransactRequest, _producer_pb2.TransactResponse]  # type: ignore[assignment]
     """Runs transactions, one after another: atomic writes to any topics together with offset commits.
@@ -106,10 +112,13 @@ class ProducerServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_producer_pb2.ProduceResponse], _abc.AsyncIterator[_producer_pb2.ProduceResponse]]:
         """Like Produce, but pipelined: each partition is written in request order, and responses arrive
-        in request order. After the first failure, the broker responds to the requests that it has
-        started, and ends the stream with the status of that failure. To continue without duplicates
-        or reordering, send the requests that have not succeeded again, in order and with their
-        idempotency keys, on a new stream.
+        in request order. The partitions do not wait for each other. If the topic gains partitions, a
+        retry may thus follow later records with other keys into a partition.
+
+        After the first failure, the broker responds to the requests that it has started, and ends the
+        stream with the status of that failure. To continue without duplicates or reordering, send the
+        requests that have not succeeded again, in order and with their idempotency keys, on a new
+        stream.
         """
 
     @_abc_1.abstractmethod

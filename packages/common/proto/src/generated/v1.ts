@@ -125,6 +125,11 @@ export interface ConsumedBatch {
   readonly packed?: PackedRecords | null | undefined
 }
 
+export interface CursorUpdate {
+  readonly index: number
+  readonly item: string
+}
+
 export interface DeleteGroupOffsetsRequest {
   readonly group: string
   readonly partitions: readonly TopicPartition[]
@@ -523,6 +528,7 @@ export interface TailRequest {
   readonly cursor: string
   readonly continueAtGaps: boolean
   readonly recordFormat: RecordFormat
+  readonly incrementalCursor: boolean
 }
 
 export interface TailResponse {
@@ -530,6 +536,7 @@ export interface TailResponse {
   readonly cursor: string
   readonly gaps: readonly Gap[]
   readonly openTransactions: readonly OpenTransaction[]
+  readonly cursorUpdates: readonly CursorUpdate[]
 }
 
 export interface Topic {

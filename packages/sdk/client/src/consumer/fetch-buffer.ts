@@ -44,20 +44,27 @@ export class FetchBuffer {
   sizesFrom(source: object): number[] {
     return [...this.#responses]
       .filter((response) => response.source === source)
-      .filter(({ fetches }) => fetches.values().some(({ cursor }) => isReadable(cursor)))
+      .filter(hasReadable)
       .map(({ bytes }) => bytes)
   }
 
-  remove(fetch: CompletedFetch): void {
+  /** Returns whether its response no longer counts in `sizesFrom`. */
+  remove(fetch: CompletedFetch): boolean {
     for (const response of this.#responses) {
-      if (!response.fetches.delete(fetch) || response.fetches.size > 0) continue
+      if (!response.fetches.delete(fetch)) continue
+      if (response.fetches.size > 0) return !hasReadable(response)
       this.#responses.delete(response)
       response.memory[Symbol.dispose]()
     }
+    return true
   }
 
   clear(): void {
     for (const { memory } of this.#responses) memory[Symbol.dispose]()
     this.#responses.clear()
   }
+}
+
+function hasReadable({ fetches }: BufferedResponse): boolean {
+  return fetches.values().some(({ cursor }) => isReadable(cursor))
 }

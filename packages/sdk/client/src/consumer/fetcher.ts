@@ -76,8 +76,8 @@ export class Fetcher {
 
   /** Releases a fetch whose records are consumed. */
   release(fetch: CompletedFetch): void {
-    this.#buffer.remove(fetch)
-    this.#seenVersion = undefined
+    // `sendFetches` visits every partition, so it must not run for each one of a response.
+    if (this.#buffer.remove(fetch)) this.#seenVersion = undefined
     this.progress++
   }
 

@@ -36,7 +36,12 @@ export interface PollLimits {
 export const pollRules: Rules<PollLimits> = { maxRecords: is.limit, maxBytes: is.number(0) }
 export const pollDefaults = { maxRecords: 10_000, maxBytes: 16 << 20 }
 
-type ReaderOptions<K, V> = FetcherOptions & Deserializers<K, V> & Pick<DecodeOptions, 'asRuns'>
+type ReaderOptions<K, V> = FetcherOptions &
+  Deserializers<K, V> &
+  Pick<DecodeOptions, 'asRuns'> & {
+    /** Called before decoding, which may move the cursor past batches without visible records. */
+    readonly onDecode?: (cursor: Cursor) => void
+  }
 
 interface Decoding<K, V> {
   readonly chunks: Iterator<Chunk<K, V> | Promise<void>, undefined>
@@ -155,6 +160,7 @@ export class Reader<K, V> implements AsyncDisposable {
   }
 
   #decodeNext(fetch: CompletedFetch, decoding: Decoding<K, V>): void {
+    this.#options.onDecode?.(fetch.cursor)
     try {
       const { value } = decoding.chunks.next()
       decoding.current = value

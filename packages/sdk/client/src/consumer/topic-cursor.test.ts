@@ -1,19 +1,24 @@
 import { expect, it } from 'vitest'
-import { CursorFormatter, parseCursor, selectPartitions } from './topic-cursor.ts'
+import { CursorText, parseCursor, selectPartitions } from './topic-cursor.ts'
 
 const topic = { name: 't', topicId: 'id', partitionCount: 100_000 }
 
-it('parses each of the successive cursors of a reader', () => {
-  const formatter = new CursorFormatter()
-  const positions = []
-  for (const partition of [0, 1, 35, 36, 99_999]) {
-    const position = { topic: 't', partition, offset: 0n, leaderEpoch: -1 }
-    positions.push(position)
-    for (const change of [{}, { offset: 2n ** 53n + 1n }, { leaderEpoch: partition }]) {
-      Object.assign(position, change)
-      const cursor = { topic, positions }
-      expect(parseCursor(formatter.format(cursor), topic)).toEqual(cursor)
+it('keeps its text and its updates in step with the positions', () => {
+  const partitions = [0, 1, 35, ...Array.from({ length: 200 }, (_, index) => 40 + index), 99_999]
+  const positions = partitions.map((partition) => {
+    return { topic: 't', partition, offset: 0n, leaderEpoch: -1 }
+  })
+  const text = new CursorText({ topic, positions })
+  const items = String(text).split(',')
+  for (const position of positions) {
+    for (const change of [{}, { offset: 2n ** 53n + 1n }, { leaderEpoch: position.partition }]) {
+      text.move(Object.assign(position, change))
+      const updates = text.takeUpdates()
+      expect(updates).toHaveLength(Object.keys(change).length)
+      for (const { index, item } of updates) items[index] = item
+      expect(items.join()).toBe(String(text))
     }
+    expect(parseCursor(String(text), topic)).toEqual({ topic, positions })
   }
 })
 
@@ -23,7 +28,7 @@ it('fits the largest positions of 512 partitions in an HTTP header', () => {
     ...largest,
     partition: 90_000 + 2 * index,
   }))
-  const text = new CursorFormatter().format({ topic, positions })
+  const text = String(new CursorText({ topic, positions }))
   expect(text.length).toBeLessThan(14 << 10)
   expect(parseCursor(text, topic).positions).toEqual(positions)
 })

@@ -1,8 +1,8 @@
 /**
  * The position of a reader in a whole topic, as a string that its client can store:
  * `TOPIC_ID:PARTITION_COUNT:ENTRY,ENTRY`. An entry is `[PARTITION=]OFFSET.EPOCH`. Every message of
- * a stream carries the cursor, and it must fit in an HTTP header, so numbers are in base 36, and
- * the partition is omitted if it follows the previous one.
+ * a stream may carry the cursor, and it must fit in an HTTP header, so numbers are in base 36, and
+ * the partition is omitted if it follows the previous one. Clients of `Tail` rely on the commas.
  */
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import { NaruError } from '../errors.ts'
@@ -28,21 +28,64 @@ const maxFormerPositions = 10_000
 const headerPattern = /^([\w-]{1,36}):([\da-z]{1,6}):/
 const entryPattern = /^(?:([\da-z]{1,6})=)?([\da-z]{1,13})\.(-1|[\da-z]{1,6})$/
 
-/** Formats the successive cursors of one reader, and reuses the entries that have not changed. */
-export class CursorFormatter {
-  readonly #formatted: Pick<PartitionPosition, 'offset' | 'leaderEpoch'>[] = []
-  readonly #entries: string[] = []
+/** A new value for one of the comma-separated items of a cursor. */
+export interface CursorUpdate {
+  readonly index: number
+  readonly item: string
+}
 
-  format({ topic, positions }: TopicCursor): string {
-    positions.forEach(({ partition, offset, leaderEpoch }, index) => {
-      const formatted = this.#formatted[index]
-      if (formatted?.offset === offset && formatted.leaderEpoch === leaderEpoch) return
-      const isImplied = partition === (positions[index - 1]?.partition ?? -1) + 1
-      const prefix = isImplied ? '' : `${partition.toString(radix)}=`
-      this.#entries[index] = `${prefix}${offset.toString(radix)}.${leaderEpoch.toString(radix)}`
-      this.#formatted[index] = { offset, leaderEpoch }
-    })
-    return `${topic.topicId}:${topic.partitionCount.toString(radix)}:${this.#entries.join()}`
+/** The items are joined in groups, so that a change costs little more than a copy of the text. */
+const groupSize = 64
+
+/** The text of a cursor whose topic and partitions stay the same, while its positions move. */
+export class CursorText {
+  readonly #header: string
+  readonly #partitions: readonly number[]
+  readonly #indexes: ReadonlyMap<number, number>
+  readonly #items: string[]
+  readonly #groups: string[] = []
+  readonly #staleGroups = new Set<number>()
+  readonly #updated = new Set<number>()
+  #text = ''
+
+  constructor({ topic, positions }: TopicCursor) {
+    this.#header = `${topic.topicId}:${topic.partitionCount.toString(radix)}:`
+    this.#partitions = positions.map(({ partition }) => partition)
+    this.#indexes = new Map(this.#partitions.map((partition, index) => [partition, index]))
+    this.#items = positions.map((position, index) => this.#format(position, index))
+    for (let group = 0; group * groupSize < positions.length; group++) this.#staleGroups.add(group)
+  }
+
+  move(position: PartitionPosition): void {
+    const index = this.#indexes.get(position.partition) as number
+    const item = this.#format(position, index)
+    if (item === this.#items[index]) return
+    this.#items[index] = item
+    this.#staleGroups.add(Math.floor(index / groupSize))
+    this.#updated.add(index)
+  }
+
+  /** The items that have changed since the last call. */
+  takeUpdates(): CursorUpdate[] {
+    const updates = [...this.#updated].map((index) => ({ index, item: this.#items[index] ?? '' }))
+    this.#updated.clear()
+    return updates
+  }
+
+  toString(): string {
+    if (this.#staleGroups.size === 0) return this.#text
+    for (const group of this.#staleGroups)
+      this.#groups[group] = this.#items.slice(group * groupSize, (group + 1) * groupSize).join()
+    this.#staleGroups.clear()
+    this.#text = this.#groups.join()
+    return this.#text
+  }
+
+  #format({ partition, offset, leaderEpoch }: PartitionPosition, index: number): string {
+    const header = index === 0 ? this.#header : ''
+    const isImplied = partition === (this.#partitions[index - 1] ?? -1) + 1
+    const prefix = isImplied ? '' : `${partition.toString(radix)}=`
+    return `${header}${prefix}${offset.toString(radix)}.${leaderEpoch.toString(radix)}`
   }
 }
 

@@ -14,13 +14,14 @@ import {
   resolvePosition,
   resolveStart,
 } from '../offsets.ts'
-import { Assignment, type PartitionPosition, pastMarkers } from './assignment.ts'
+import { Assignment, type Cursor, type PartitionPosition, pastMarkers } from './assignment.ts'
 import { type DecodeOptions, readOperation } from './decode.ts'
 import { type Gap, GapError, type OpenTransaction, stopAtGap } from './gap.ts'
 import { defaultMaxIdleWaitMs, type FetchOptions, isolationOf } from './read-options.ts'
 import { advance, batchOf, type PendingRecords, Reader } from './reader.ts'
 import {
-  CursorFormatter,
+  CursorText,
+  type CursorUpdate,
   continueAt,
   type PartitionSelection,
   parseCursor,
@@ -75,7 +76,14 @@ export class TopicReader implements Disposable {
   readonly #cluster: Cluster
   readonly #options: TopicReaderOptions
   readonly #assignment: Assignment
-  #formatter = new CursorFormatter()
+  /** The partitions whose position may differ from `#text`. */
+  readonly #moved = new Set<number>()
+  /** Undefined from a change of `#topic` until it is needed. */
+  #text: CursorText | undefined
+  /** The text that `takeCursorUpdates` last referred to. */
+  #reportedText: CursorText | undefined
+  /** With `untilEnd`, the cursors that may not have reached their stop. */
+  readonly #unfinished: Cursor[] = []
   readonly #closing = new AbortController()
   /** The unreported transactions, by partition. */
   readonly #openTransactions = new Map<number, OpenTransaction>()
@@ -124,16 +132,27 @@ export class TopicReader implements Disposable {
 
   /** The position after the records passed to `advance`, and the markers behind them. */
   get cursor(): string {
-    const positions = this.#assignment.cursors.map((cursor) => {
-      const past = pastMarkers(cursor, cursor.offset)
-      return past === undefined ? cursor : { ...cursor, ...past }
-    })
-    return this.#formatter.format({ topic: this.#topic, positions })
+    return this.#currentText().toString()
+  }
+
+  /**
+   * How `cursor` has changed since the last call, at a cost that does not depend on the number of
+   * partitions. Undefined the first time, and if the topic has gained partitions or is another one.
+   */
+  takeCursorUpdates(): CursorUpdate[] | undefined {
+    const reported = this.#reportedText
+    this.#reportedText = this.#currentText()
+    const updates = this.#reportedText.takeUpdates()
+    return this.#reportedText === reported ? updates : undefined
   }
 
   get isAtEnd(): boolean {
     if (!this.#options.untilEnd || this.#successor !== undefined) return false
-    return this.#assignment.cursors.every(({ offset, stopOffset = 0n }) => offset >= stopOffset)
+    for (let last = this.#unfinished.at(-1); last !== undefined; last = this.#unfinished.at(-1)) {
+      if (last.isCurrent && last.offset < (last.stopOffset ?? 0n)) return false
+      this.#unfinished.pop()
+    }
+    return true
   }
 
   /**
@@ -148,6 +167,7 @@ export class TopicReader implements Disposable {
     this.#reader ??= new Reader(this.#cluster, this.#assignment, {
       ...this.#options,
       maxIdleWaitMs: defaultMaxIdleWaitMs,
+      onDecode: ({ partition }) => this.#moved.add(partition),
       onOpenTransaction: (open) => {
         this.#openTransactions.set(open.partition, open)
         this.#assignment.changed.notify()
@@ -185,6 +205,7 @@ export class TopicReader implements Disposable {
   advance(pending: Pending, records: Pending['records']): void {
     if (records.length === 0) return
     advance(pending, records.at(-1))
+    this.#moved.add(pending.cursor.partition)
     this.#cluster.tracing?.forConsumer({})?.tracer?.receive(batchOf(pending.cursor, records))
   }
 
@@ -204,7 +225,7 @@ export class TopicReader implements Disposable {
     this.dropReadAhead()
     this.#assignment.delete(gaps)
     this.#openTransactions.clear()
-    this.#formatter = new CursorFormatter()
+    this.#text = undefined
     this.#topic = successor
     this.#successor = undefined
     this.#assign(
@@ -256,6 +277,15 @@ export class TopicReader implements Disposable {
     this.#closing.abort()
   }
 
+  #currentText(): CursorText {
+    const topic = this.#topic
+    for (const partition of this.#moved)
+      this.#text?.move(savedPosition(this.#assignment.require({ topic: topic.name, partition })))
+    this.#moved.clear()
+    this.#text ??= new CursorText({ topic, positions: this.#assignment.cursors.map(savedPosition) })
+    return this.#text
+  }
+
   get #recreationGaps(): Gap[] {
     return this.#assignment.cursors.map(({ topic, partition, offset }) => {
       return { topic, partition, kind: 'recreated', offset, nextOffset: 0n }
@@ -275,6 +305,7 @@ export class TopicReader implements Disposable {
       const cursor = this.#assignment.require({ topic, partition })
       // A position beyond the end is still fetched, which finds its gap.
       cursor.stopOffset = cursor.offset > highWatermark ? cursor.offset + 1n : lastStableOffset
+      this.#unfinished.push(cursor)
       if (lastStableOffset < highWatermark)
         this.#openTransactions.set(partition, { topic, partition, lastStableOffset, highWatermark })
     }
@@ -284,6 +315,8 @@ export class TopicReader implements Disposable {
     for (const position of positions) {
       const cursor = this.#assignment.set(position, position.offset, position.leaderEpoch)
       cursor.topicId = this.#topic.topicId
+      this.#moved.add(cursor.partition)
+      if (cursor.stopOffset !== undefined) this.#unfinished.push(cursor)
     }
   }
 
@@ -317,6 +350,7 @@ export class TopicReader implements Disposable {
     const added = selectPartitions(topic, this.#options).filter((index) => index >= partitionCount)
     this.#assign(continueAt({ topic: this.#topic, positions: [] }, added))
     this.#topic = topic
+    this.#text = undefined
     this.#hasNewPartitions ||= added.length > 0
   }
 
@@ -331,6 +365,11 @@ export class TopicReader implements Disposable {
     if (!isStale && !hasKafkaError(error, ...topicErrors)) return error
     return brokerError(kafkaErrors.LEADER_NOT_AVAILABLE, `read topic ${this.#topic.name}`)
   }
+}
+
+function savedPosition(cursor: Cursor): PartitionPosition {
+  const past = pastMarkers(cursor, cursor.offset)
+  return past === undefined ? cursor : { ...cursor, ...past }
 }
 
 /**

@@ -46,7 +46,7 @@ class FakePartition {
 /** Brokers 1 and 2 with topic `t`. They keep no fetch sessions, and return one batch at a time. */
 export class FakeBrokers extends Cluster {
   readonly time: SimulatedClock
-  readonly partitions = [new FakePartition(), new FakePartition()] as const
+  readonly partitions: readonly [FakePartition, FakePartition, ...FakePartition[]]
   /** The injected faults by node id. */
   readonly faults = new Map<number, Fault>()
   readonly fetches: (FetchRequest & { nodeId: number; partitions: readonly FetchPartition[] })[] =
@@ -55,10 +55,12 @@ export class FakeBrokers extends Cluster {
   readonly fetchErrorCodes: number[] = []
   metadataRequests = 0
 
-  constructor(clock = new SimulatedClock()) {
+  constructor(clock = new SimulatedClock(), partitionCount = 2) {
     const random = { uint32: () => 0, bytes: (length: number) => Buffer.alloc(length) }
     super(resolveOptions([], { clock, random }))
     this.time = clock
+    const others = Array.from({ length: partitionCount - 2 }, () => new FakePartition())
+    this.partitions = [new FakePartition(), new FakePartition(), ...others]
   }
 
   override withSignal(): Cluster {

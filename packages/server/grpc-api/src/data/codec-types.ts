@@ -33,8 +33,9 @@ export type FetchResponse = With<
 >
 
 export type PartitionRecords = WithEncodedRecords<v1.PartitionRecords>
+export type CursorUpdate = v1.CursorUpdate
 export type TailResponse = Partial<With<v1.TailResponse, { batch: PartitionRecords }>> &
-  Pick<v1.TailResponse, 'cursor'>
+  Pick<v1.TailResponse, 'cursor' | 'cursorUpdates'>
 
 export type ProcessedOffset = With<v1.PartitionOffset, { offset: bigint }>
 export type Processed = With<v1.Processed, { offsets: readonly ProcessedOffset[] }>

@@ -29,7 +29,11 @@ it('decodes processed frames and leaves other frames to the default codec', () =
 })
 
 it('a Tail message that is serialized keeps no records alive', () => {
-  const message = { batch: { topic: 't', partition: 0, records: Buffer.from('abc') }, cursor: '' }
+  const message = {
+    batch: { topic: 't', partition: 0, records: Buffer.from('abc') },
+    cursor: '',
+    cursorUpdates: [],
+  }
   expect(String(consumerCodecs.Tail.response(message))).toContain('abc')
   expect(message.batch.records).toBeUndefined()
 })

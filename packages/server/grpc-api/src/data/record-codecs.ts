@@ -73,9 +73,10 @@ const partitionRecords = encoder<types.PartitionRecords>({
 })
 
 /** The `TailResponse` variant that carries records. */
-const tailResponse = encoder<Pick<types.TailResponse, 'batch' | 'cursor'>>({
+const tailResponse = encoder<Pick<types.TailResponse, 'batch' | 'cursor' | 'cursorUpdates'>>({
   batch: optional(1, partitionRecords),
   cursor: text(2),
+  cursorUpdates: repeated(5, encoder<types.CursorUpdate>({ index: int32(1), item: text(2) })),
 })
 
 const memberEpoch = { memberId: text(1), epoch: int32(2) }

@@ -35,6 +35,7 @@ it('Tail repeats its cursor while a lookup is stuck, and then ends as unavailabl
     continueAtGaps: false,
     isolationLevel: 'ISOLATION_LEVEL_UNSPECIFIED',
     recordFormat: 'RECORD_FORMAT_UNSPECIFIED',
+    incrementalCursor: false,
   }
   const messages: unknown[] = []
   let dueMs = clock.monotonic() + 1_000
@@ -50,7 +51,8 @@ it('Tail repeats its cursor while a lookup is stuck, and then ends as unavailabl
   )
   expect(messages.pop()).toMatchObject({ name: 'BROKER_NOT_AVAILABLE' })
   expect(messages.length).toBeGreaterThan(1)
-  for (const message of messages) expect(message).toEqual({ cursor: request.cursor })
+  for (const message of messages)
+    expect(message).toEqual({ cursor: request.cursor, cursorUpdates: [] })
 })
 
 it('Consume ends when its broker cannot reach the coordinator', async () => {

@@ -13,7 +13,7 @@ import {
 import { isError, kafkaErrors, type Result } from '@naru/model'
 import type { TailRequest } from '@naru/proto/v1'
 import { invalidField } from '../calls/rejection.ts'
-import type { TailResponse } from './codec-types.ts'
+import type { CursorUpdate, TailResponse } from './codec-types.ts'
 import {
   type Encoding,
   encodeRuns,
@@ -65,7 +65,7 @@ export async function* tail(
           wake = resolve
         })
         timer.cancel()
-        if (!isSettled) yield { cursor }
+        if (!isSettled) yield { cursor: request.incrementalCursor ? '' : cursor, cursorUpdates: [] }
       }
       const next = await pending
       if (next.done) return
@@ -112,7 +112,6 @@ interface Output {
 
 async function* messagesOf(reader: TopicReader, request: TailRequest, output: Output): Messages {
   let remaining = Number(request.limit) || Infinity
-  let { cursor } = reader
 
   // A generator of its own, so that its variables keep no fetch alive while the stream is idle.
   async function* nextMessages(): Messages {
@@ -120,16 +119,14 @@ async function* messagesOf(reader: TopicReader, request: TailRequest, output: Ou
       if (error instanceof GapError && request.continueAtGaps) return error
       throw error
     })
-    yield* openTransactionsOf(reader, cursor)
+    yield* openTransactionsOf(reader, request)
     if (pending instanceof GapError) {
       const gaps = (await reader.skip(pending)).map(gapMessage)
-      cursor = reader.cursor
-      return yield { gaps, cursor }
+      return yield { gaps, ...positionOf(reader, request) }
     }
     if (pending === undefined) {
-      const previous = cursor
-      cursor = reader.cursor
-      if (cursor !== previous) yield { cursor }
+      const updates = reader.takeCursorUpdates()
+      if (updates?.length !== 0) yield cursorFields(reader, request, updates)
       return
     }
     const { topic, partition, offset } = pending.cursor
@@ -139,18 +136,31 @@ async function* messagesOf(reader: TopicReader, request: TailRequest, output: Ou
       const runs = takeRuns(rest, limits)
       const records = await encodeRuns(runs, output.encoding, output.slicer)
       reader.advance(pending, runs.map(wrapRun))
-      cursor = reader.cursor
       remaining -= records.offsetDeltas.length
-      yield { batch: { topic, partition, ...records.slice() }, cursor }
+      yield { batch: { topic, partition, ...records.slice() }, ...positionOf(reader, request) }
     }
   }
 
-  yield { cursor }
+  yield positionOf(reader, request)
   while (!output.signal.aborted && !reader.isAtEnd && remaining > 0) yield* nextMessages()
-  if (remaining > 0) yield* openTransactionsOf(reader, cursor)
+  if (remaining > 0) yield* openTransactionsOf(reader, request)
 }
 
-function openTransactionsOf(reader: TopicReader, cursor: string): TailResponse[] {
+function openTransactionsOf(reader: TopicReader, request: TailRequest): TailResponse[] {
   const openTransactions = reader.takeOpenTransactions().map(openTransactionMessage)
-  return openTransactions.length > 0 ? [{ openTransactions, cursor }] : []
+  return openTransactions.length > 0 ? [{ openTransactions, ...positionOf(reader, request) }] : []
+}
+
+/** The cursor fields of the next message, which must be sent. */
+function positionOf(reader: TopicReader, request: TailRequest): TailResponse {
+  return cursorFields(reader, request, reader.takeCursorUpdates())
+}
+
+function cursorFields(
+  reader: TopicReader,
+  { incrementalCursor }: TailRequest,
+  cursorUpdates: CursorUpdate[] | undefined,
+): TailResponse {
+  if (incrementalCursor && cursorUpdates !== undefined) return { cursor: '', cursorUpdates }
+  return { cursor: reader.cursor, cursorUpdates: [] }
 }
