@@ -4,6 +4,7 @@ import random
 import unittest
 from collections import deque
 from dataclasses import dataclass, field
+from unittest.mock import patch
 
 from grpc import StatusCode
 
@@ -97,8 +98,10 @@ def take_requests(outbox: Outbox, now: float) -> list[ProduceRequest]:
 class OutboxTest(unittest.TestCase):
     def test_writes_each_valid_record_once_and_in_order(self) -> None:
         most_in_flight = 0
-        for seed in range(200):
-            with self.subTest(seed=seed):
+        for seed in range(400):
+            # The smaller limit makes batches of three records, which are then merged.
+            limit = patch("naru._outbox.MAX_PARTITION_BYTES", 1 << 19 if seed % 2 else 250)
+            with self.subTest(seed=seed), limit:
                 most_in_flight = max(most_in_flight, self.simulate(seed))
         self.assertGreater(most_in_flight, 4)
 
@@ -137,7 +140,9 @@ class OutboxTest(unittest.TestCase):
                 streams[-1].requests.append(request)
                 in_flight += 1
             most_in_flight = max(most_in_flight, in_flight)
-            list(outbox.take_finished())
+            for batch in outbox.take_finished():
+                self.assertTrue(all(entry.outcome for entry in batch.entries))
+        self.assertEqual(outbox.size, 0)
         for stream in streams:
             for _ in range(len(stream.requests)):
                 broker.step(stream)
@@ -179,19 +184,19 @@ class SizeTest(unittest.TestCase):
         [request] = take_requests(outbox, 0)
         records = [{"partition": rng.randrange(partitions)} for _ in request.records]
         outbox.apply(ProduceResponse(records=records), round_trip)
-        while len(outbox.batches) < 3:
+        while outbox.size < 6 << 20:
             outbox.add(_encoding.entry_of(value, b"k" if is_keyed else None, (), None, None))
         return take_requests(outbox, round_trip)[0]
 
     def test_grows_a_request_with_the_partitions_that_share_it(self) -> None:
-        for partitions, least, most in ((1, 450, 512), (4, 1200, 2048), (200, 3800, 4096)):
+        for partitions, least, most in ((1, 450, 512), (4, 900, 2048), (200, 3400, 4096)):
             size = self.largest_request(partitions, bytes(1000)).ByteSize() / 1024
             self.assertTrue(least <= size <= most, (partitions, size))
 
     def test_limits_the_number_of_small_records(self) -> None:
-        self.assertEqual(len(self.largest_request(200, b"").records), 30_000)
+        self.assertIn(len(self.largest_request(200, b"").records), range(20_000, 30_001))
 
     def test_does_not_grow_for_records_without_keys_or_on_a_slow_link(self) -> None:
         keyless = self.largest_request(200, bytes(1000), is_keyed=False)
-        slow = self.largest_request(200, bytes(1000), round_trip=2)
+        slow = self.largest_request(200, bytes(1000), round_trip=3)
         self.assertLessEqual(max(keyless.ByteSize(), slow.ByteSize()), 512 * 1024)

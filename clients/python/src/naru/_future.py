@@ -31,6 +31,8 @@ class ProduceFuture(Future[RecordMetadata]):
     task is cancelled.
     """
 
+    __slots__ = ("_entry", "_sender")
+
     def __init__(self, entry: Entry, sender: Sender) -> None:
         # `Future.__init__` would take longer than all the rest of a write. See `_Watch`.
         self._entry = entry

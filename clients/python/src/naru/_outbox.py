@@ -37,10 +37,12 @@ MAX_BATCH_COUNT = 30_000
 # Covers a record's framing in the log.
 RECORD_OVERHEAD_BYTES = 64
 # A request grows only to what the link carries in this time, so that none is too large to retry.
-TRANSFER_TIME = 1.0
+TRANSFER_TIME = 2.0
 # The records of a response that show how the keys spread.
 _SAMPLE_COUNT = 64
 MAX_IN_FLIGHT = 16
+# Behind a late response, this many keep a broker busy. The other batches wait, and are merged.
+MAX_IN_FLIGHT_WHEN_LATE = 3
 # The shortest time between two requests, unless the second is full or nothing is in flight.
 LINGER = 0.005
 # A response is late after this multiple of the shortest round trip.
@@ -106,6 +108,8 @@ class Batch:
     entries: list[Entry]
     size: int
     count: int
+    # Whether keys select the partitions of all its records.
+    is_hashed: bool
     # The number of its requests that are queued or in flight.
     request_count: int = 1
 
@@ -148,7 +152,7 @@ class Outbox:
         self.round_trip: float | None = None
         self._topic = topic
         self._compression = compression
-        # The size up to which a batch takes records whose keys select their partitions.
+        # The size up to which batches that spread over the partitions are merged.
         self._hashed_limit = MAX_PARTITION_BYTES
         self._queue: deque[_Request] = deque()
         self._in_flight: deque[_Request] = deque()
@@ -168,24 +172,25 @@ class Outbox:
             if request.partition == partition:
                 batch = request.batch
                 size, count = batch.size + entry.size, batch.count + entry.count
-                limit = self._hashed_limit if entry.is_hashed else MAX_PARTITION_BYTES
                 is_open = request.key is None and request.rejection is None
-                if is_open and size <= limit and count <= MAX_BATCH_COUNT:
+                if is_open and size <= MAX_PARTITION_BYTES and count <= MAX_BATCH_COUNT:
                     request.entries.append(entry)
                     batch.size, batch.count = size, count
+                    if not entry.is_hashed:
+                        batch.is_hashed = False
                     self.size += entry.size
                     return
                 break
             if partition is None or request.partition is None:
                 break
-        batch = Batch([entry], entry.size, entry.count)
+        batch = Batch([entry], entry.size, entry.count, entry.is_hashed)
         self.batches.append(batch)
         self._queue.append(_Request(batch, partition, batch.entries))
         self.size += entry.size
 
     def is_expired(self, now: float) -> bool:
         """Whether the retries of the oldest request have run out. Call it before each stream."""
-        return bool(self._queue) and now >= self._seal(self._queue[0], now).deadline
+        return bool(self._queue) and now >= self._seal_next(now).deadline
 
     def next_send_time(self, now: float) -> float:
         """When to send the next request, or infinity if that depends on a response.
@@ -205,10 +210,14 @@ class Outbox:
         # The key of a part depends on the outcome of the previous one.
         if self.round_trip is None or newest.rejection or len(self._in_flight) >= MAX_IN_FLIGHT:
             return math.inf
-        if len(self._queue) > 1 or request.key is not None:
+        if request.key is not None:
             return now
+        late_at = oldest.sent_at + LATENESS * self.round_trip
+        if self._mergeable_count() < len(self._queue):
+            is_busy = now >= late_at and len(self._in_flight) >= MAX_IN_FLIGHT_WHEN_LATE
+            return math.inf if is_busy and request.batch.is_hashed else now
         due = max(now, newest.sent_at + LINGER)
-        return due if due < oldest.sent_at + LATENESS * self.round_trip else math.inf
+        return due if due < late_at else math.inf
 
     def take_requests(self, now: float) -> Iterator[bytes]:
         """Yield the serialized requests that are due, which the caller must send."""
@@ -279,9 +288,32 @@ class Outbox:
             self.size -= batch.size
             yield batch
 
-    def _seal(self, request: _Request, now: float) -> _Key:
+    def _mergeable_count(self) -> int:
+        """Return how many requests, from the first of the queue on, can be sent as one."""
+        size = count = 0
+        for index, request in enumerate(self._queue):
+            size += request.batch.size
+            count += request.batch.count
+            is_new = request.key is None and request.rejection is None
+            fits = size <= self._hashed_limit and count <= MAX_BATCH_COUNT
+            if not (is_new and fits and request.batch.is_hashed):
+                return max(index, 1)
+        return len(self._queue)
+
+    def _merge_next(self) -> None:
+        """Move later batches into the next one. They remain, empty, and finish after it."""
+        first, *others = [self._queue.popleft() for _ in range(self._mergeable_count())]
+        self._queue.appendleft(first)
+        for batch in (other.batch for other in others):
+            first.entries += batch.entries
+            first.batch.size += batch.size
+            batch.entries, batch.size, batch.request_count = [], 0, 0
+
+    def _seal_next(self, now: float) -> _Key:
+        request = self._queue[0]
         if request.key is not None:
             return request.key
+        self._merge_next()
         rejection = request.rejection
         in_doubt = rejection is not None and any(entry.unknown for entry in rejection.entries)
         key = request.key = rejection.key if rejection and in_doubt else _Key(now)

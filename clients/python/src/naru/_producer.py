@@ -276,7 +276,8 @@ class _Sender:
         # If a log handler produces, logging each failure of an outage would cause the next one.
         if failures and not self._is_failing:
             _log(logging.ERROR, "produce to %s failed: %s", self.topic, failures[0])
-        self._is_failing = len(failures) == len(batch.entries)
+        if batch.entries:
+            self._is_failing = len(failures) == len(batch.entries)
         if self._callbacks:
             for entry in batch.entries:
                 if callbacks := self._callbacks.pop(entry, None):
