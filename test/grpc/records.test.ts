@@ -124,6 +124,7 @@ describe('records', () => {
         const fetched = await stubFor(2, 'ConsumerService').call('Fetch', { topic })
         expect(fetched).toEqual({
           records: grpcRecords,
+          packed: null,
           nextOffset: '4',
           highWatermark: '4',
           logStartOffset: '0',
@@ -140,6 +141,58 @@ describe('records', () => {
       }
     },
   )
+
+  it('are packed on request, in Fetch, Tail and Consume', async () => {
+    const topic = 'packed'
+    await client.admin.createTopic(topic, { partitions: 1 })
+    await using producer = client.producer()
+    for (const values of [numbers(0, 3), numbers(3, 6)]) {
+      const records = values.map((value) => ({ value }))
+      await producer.sendBatch({ topic, partition: 0 }, records)
+    }
+    const valuesIn = ({ packed, records }: Message) => {
+      expect(records).toEqual([])
+      const { baseOffset, index, data } = packed as {
+        baseOffset: string
+        index: Buffer
+        data: Buffer
+      }
+      return Array.from({ length: index.length / 32 }, (_, row) => {
+        const [delta, start, end] = [0, 12, 16].map((at) => index.readInt32LE(32 * row + at))
+        const value = data.toString('utf8', start, end)
+        expect(`${Number(baseOffset) + delta!}`).toBe(value)
+        return value
+      })
+    }
+    const recordFormat = 'RECORD_FORMAT_PACKED'
+    const consumer = stubFor(2, 'ConsumerService')
+    const fetched = await consumer.call('Fetch', { topic, offset: 1, maxBytes: 190, recordFormat })
+    expect([valuesIn(fetched), fetched['nextOffset']]).toEqual([numbers(1, 5), '5'])
+
+    const tail = consumer.serverStream('Tail', {
+      topic,
+      position: { offset: 2 },
+      limit: 3,
+      recordFormat,
+    })
+    expect((await tail.ended).code).toBe(0)
+    expect(tail.all('batch').flatMap(valuesIn)).toEqual(numbers(2, 5))
+
+    const member = consumer.bidiStream('Consume')
+    member.call.on('data', ({ batch }: { batch?: Message }) => {
+      const offset = batch && `${Number(valuesIn(batch).at(-1)) + 1}`
+      if (offset) member.send({ processed: { offsets: [{ topic, partition: 0, offset }] } })
+    })
+    member.send({ start: { group: topic, topics: [topic], creditRecords: 2, recordFormat } })
+    await eventually(() => expect(member.all('batch').flatMap(valuesIn)).toEqual(numbers(0, 6)))
+    member.call.end()
+
+    const unknown = consumer.call('Fetch', { topic, recordFormat: 7 })
+    await expect(unknown).rejects.toMatchObject({
+      code: 3,
+      details: expect.stringContaining('record_format'),
+    })
+  })
 })
 
 it('fails fast on an unknown partition and produces to it once it is added', async () => {
@@ -311,7 +364,7 @@ describe('a write', () => {
   )
 
   it.each([0, undefined])(
-    'with a key never overtakes a failed one (partition %s)',
+    'with a key never overtakes a failed one in its partition (%s)',
     async (partition) => {
       const topic = `stopped-${partition}`
       await client.admin.createTopic(topic, { partitions: 5, configs })
@@ -321,7 +374,7 @@ describe('a write', () => {
           topic,
           partition,
           idempotencyKey: `${n}`,
-          records: [record],
+          records: [{ ...record, key: tooLarge.key }],
         })),
       )
       expect([code, await valuesOf(topic)]).toEqual([3, ['1']])

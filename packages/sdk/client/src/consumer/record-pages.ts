@@ -60,7 +60,8 @@ function* decodePages(
     for (const chunk of decodeChunks(cursor, batches, aborted, options)) {
       for (const record of chunk.records) {
         const size = sizeOf(record)
-        if (bytes + size > maxBytes && records.length > 0) {
+        // A run that crosses the limit is included, for the caller to divide.
+        if (bytes + (asRuns ? 0 : size) > maxBytes && records.length > 0) {
           const firstOffset = runOf(record)?.offsetAt(0) ?? record.offset
           yield { records: records.splice(0), nextOffset: firstOffset }
           bytes = 0

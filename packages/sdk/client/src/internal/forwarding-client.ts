@@ -57,7 +57,7 @@ export class ForwardingClient extends Client {
     return new GroupSession(this.#cluster, { ...settings, host, asRuns: true })
   }
 
-  /** Like `fetch`, but the records are wrappers of runs, and `maxBytes` does not divide a run. */
+  /** Like `fetch`, but the records are wrappers of runs, of which the last may cross `maxBytes`. */
   fetchRuns(from: FetchFrom, limits: FetchLimits, signal: AbortSignal): Promise<FetchedRecords> {
     return fetchOnce(this.#cluster.withSignal(signal), from, limits, { asRuns: true })
   }

@@ -68,7 +68,8 @@ function rebased(rows: Int32Array, firstDelta: number, start: number): Int32Arra
   const copy = rows.slice()
   for (let at = 0; at < copy.length; at += rowSize) {
     copy[at] = (copy[at] as number) - firstDelta
-    for (let cell = at + 1; cell <= at + 5; cell++) copy[cell] = shifted(copy[cell] as number, -start)
+    for (let cell = at + 1; cell <= at + 5; cell++)
+      copy[cell] = shifted(copy[cell] as number, -start)
   }
   return copy
 }

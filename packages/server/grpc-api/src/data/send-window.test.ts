@@ -127,3 +127,15 @@ it('starts a partition with the room that the client has shown on another', () =
   expect(partitionOf(stream).send(10)).toHaveLength(1_999)
   expect(partitionOf(stream).send(10)).toHaveLength(1)
 })
+
+it('says that the window is full when a batch leaves no room for a partition that has borrowed', () => {
+  const stream = streamOf(2, 1_000_000)
+  const send = (name: string, bytes: number) => {
+    const window = stream.open(name)
+    const slice = () => ({ records: Buffer.alloc(bytes) })
+    const reservation = { deliver: () => () => {} }
+    window.add({ firstOffset: 0n, offsetDeltas: Int32Array.of(0), slice }, reservation, '')
+    return window.next(0)?.isWindowFull
+  }
+  expect([send('a', 0.8 * windowBytes), send('b', 0.3 * windowBytes)]).toEqual([false, true])
+})

@@ -189,7 +189,9 @@ export class SendWindow {
     this.#unprocessedBytes += cost
     this.#load.records += offsetDeltas.length
     this.#load.bytes += cost
-    return { ...fields, origin: head.origin, isWindowFull: this.#isFull }
+    // A full stream stops every partition that has borrowed, whose last batch did not say so.
+    const isWindowFull = this.#isFull || this.#load.bytes >= this.#limits.windowBytes
+    return { ...fields, origin: head.origin, isWindowFull }
   }
 
   /**
