@@ -184,7 +184,9 @@ describe('records', () => {
       if (offset) member.send({ processed: { offsets: [{ topic, partition: 0, offset }] } })
     })
     member.send({ start: { group: topic, topics: [topic], creditRecords: 2, recordFormat } })
-    await eventually(() => expect(member.all('batch').flatMap(valuesIn)).toEqual(numbers(0, 6)))
+    await expect
+      .poll(() => member.all('batch').flatMap(valuesIn), { timeout: 30_000 })
+      .toEqual(numbers(0, 6))
     member.call.end()
 
     const unknown = consumer.call('Fetch', { topic, recordFormat: 7 })
