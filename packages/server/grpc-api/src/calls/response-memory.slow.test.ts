@@ -102,3 +102,24 @@ it.each([
   squeeze()
   expect(await survives(call, client)).toBe(isKept)
 })
+
+it('readers that wait for memory end in turns when their connection closes', async () => {
+  const memory = new MemoryPool(64 << 20, new SimulatedClock())
+  memory.charge('grpc-response', memory.available('grpc-response'))
+  const clock = new WorkClock()
+  const { handle, connect } = await startServer(onTestFinished, { clock, memory })
+  let waiting = 0
+  handle('/s/Read', 'serverStream', (call: Call) => {
+    waiting++
+    decodeFor(readBudgetOf(call)).catch(() => {
+      clock.spend(1)
+      waiting--
+    })
+  })
+  const { open, socket } = await connect()
+  for (let count = 0; count < 400; count++) open('/s/Read').end(frameOf())
+  await eventually(() => waiting === 400)
+  socket.destroy()
+  await eventually(() => waiting === 0)
+  expect(clock.longestTickMs).toBeLessThan(100)
+})

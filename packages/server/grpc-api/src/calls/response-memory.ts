@@ -167,12 +167,15 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
     this.#decoded?.release()
     // Before the reservation, with which a few hundred waiting calls would exhaust the pool.
     if (!turns.tryRun()) await turns.yield()
+    this.#decoded = this.#isClosed
+      ? undefined
+      : this.#pool.tryAcquire('grpc-response', estimatedBatchBytes)
     // Calls that were granted at the same time may have decoded far more than they reserved.
-    do {
+    while (this.#decoded === undefined || this.#pool.isOverdrawn('grpc-response')) {
       this.#decoded?.release()
       this.#decoded = await this.#acquire('grpc-response', estimatedBatchBytes)
       if (!turns.tryRun()) await turns.yield()
-    } while (this.#pool.isOverdrawn('grpc-response'))
+    }
     this.#isWaitingToDecode = false
     const value = run()
     this.#decoded.resize(sizeOf(value))
@@ -227,6 +230,8 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
       : await this.#pool.acquire(kind, bytes, signal, this.principal)
     if (lease !== undefined && !this.#isClosed) return lease
     lease?.release()
+    // All the calls of a connection may end at once.
+    await this.#turns.yield()
     throw new NaruError('NARU_CLOSED', 'The call ended while waiting for memory')
   }
 
@@ -242,7 +247,8 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
 
   #close(): void {
     this.#isClosed = true
-    this.#waits?.abort()
+    // The default reason would capture a stack trace.
+    this.#waits?.abort(null)
     this.#onSent?.()
     for (const lease of [this.#unsent, this.#decoded, ...this.#fetched]) lease?.release()
   }

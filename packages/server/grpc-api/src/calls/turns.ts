@@ -13,10 +13,10 @@ type Step = () => void
 export type StepKind = 'request' | 'progress'
 
 /**
- * How many calls may run in one tick without a turn. Most of a step's work is in its promise
- * continuations, so calls that wake together would all find time left before any had used it.
+ * How many calls that wake together may run without a turn. Most of a step's work is in its promise
+ * continuations, so all of them would find time left before any had used it.
  */
-const maxDirectCalls = 32
+const maxDirectCalls = 64
 
 /** One share of the event loop, in which connections take turns, however many steps each has. */
 class StepQueue {
@@ -69,7 +69,7 @@ export class Turns {
     if (this.#slicer.shouldYield()) return false
     if (call === this.#running) return true
     if (this.#waitingCount > 0 || this.#directCalls === maxDirectCalls) return false
-    if (this.#directCalls++ === 0) this.#clock.setImmediate(this.#endTick)
+    if (this.#directCalls++ === 0) void Promise.resolve().then(this.#endWakeUp)
     this.#running = call
     return true
   }
@@ -87,7 +87,7 @@ export class Turns {
     })
   }
 
-  readonly #endTick = (): void => {
+  readonly #endWakeUp = (): void => {
     this.#directCalls = 0
   }
 }
