@@ -21,8 +21,8 @@ const (
 // much of such requests is in flight.
 //
 // Each partition stores one request's records per round trip, so the more partitions share a
-// request, the larger it must be. The sizer aims at maxBatchBytes for the partition with the largest
-// part, which leaves room below the default max.message.bytes of 1 MiB.
+// request, the larger it must be. The sizer aims at maxBatchBytes for the partition with the
+// largest part, which leaves room below the default max.message.bytes of 1 MiB.
 type sizer struct {
 	// Both are 0 until a large request has had its response.
 	target int // of a request's data
