@@ -4,7 +4,8 @@
  * as JSON. Records take turns among 1,000 keys, each with a value of random hexadecimal digits.
  *
  * A writer first sends `WARM_UP` records one at a time, so that connecting is not measured. A
- * reader starts its clock at its first records, so that joining the group is not measured.
+ * reader starts its clock at its first records, so that joining the group is not measured. franz-go
+ * starts it at its first fetch instead, which may bring 50 MB from each broker before any record.
  */
 import { randomBytes } from 'node:crypto'
 
@@ -47,7 +48,7 @@ export interface Shape {
   readonly compression: (typeof compressions)[number]
 }
 
-/** Large values lower the number of records, to at most this many bytes per record of `loadSizes`. */
+/** A load has at most this many bytes per record of `loadSizes`, so larger values are fewer. */
 const nominalValueBytes = 500
 
 export function recordCountOf(load: Load, { valueBytes }: Shape): number {

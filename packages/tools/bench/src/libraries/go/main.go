@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -60,7 +61,7 @@ func startMeter(records int) func(fields map[string]any) {
 	}
 }
 
-// A reader measures from its first record to its last.
+// A reader measures up to its last record, by default from its first.
 type reader struct {
 	seen, checksum int
 	report         func(map[string]any)
@@ -69,7 +70,7 @@ type reader struct {
 func (r *reader) add(offset int64, value []byte) {
 	r.seen++
 	r.checksum += int(offset) + len(value)
-	if r.seen == 1 {
+	if r.report == nil {
 		r.report = startMeter(count - 1)
 	}
 	if r.seen == count {
@@ -147,6 +148,19 @@ func runNaru() {
 	}
 }
 
+// A fetchHook starts a reader's clock when franz-go sends its first Fetch request.
+type fetchHook struct {
+	reader *reader
+	once   sync.Once
+}
+
+func (h *fetchHook) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	const fetchKey = 1
+	if key == fetchKey {
+		h.once.Do(func() { h.reader.report = startMeter(count) })
+	}
+}
+
 func runFranz() {
 	if strings.HasSuffix(load, "-writes") {
 		// Idempotence and acks=all are the defaults. ProduceSync does not linger.
@@ -161,14 +175,14 @@ func runFranz() {
 		}, client.Flush)
 		return
 	}
-	client := must(kgo.NewClient(
-		kgo.SeedBrokers(addresses...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic)))
+	var r reader
+	client := must(kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ConsumerGroup(group),
+		kgo.ConsumeTopics(topic), kgo.WithHooks(&fetchHook{reader: &r})))
 	defer client.Close()
 	limit := 0 // The usual loop takes everything that has been fetched.
 	if load == "consume-batches" {
 		limit = batch
 	}
-	var r reader
 	for r.seen < count {
 		fetches := client.PollRecords(ctx, limit)
 		check(fetches.Err())
