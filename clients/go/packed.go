@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"naru.dev/naru/narupb"
@@ -171,12 +172,13 @@ type headerReader struct {
 
 func (r *headerReader) next() (name, value []byte) {
 	name = r.bytes(r.number(0))
-	return name, r.bytes(r.number(-1))
+	return name, r.bytes(r.number(math.MinInt32)) // brokers take any negative length for null
 }
 
 // number reads a count or a length, which cannot exceed the bytes that follow.
 func (r *headerReader) number(least int64) int {
-	n, size := binary.Varint(r.rest)
+	encoded, size := binary.Uvarint(r.rest)
+	n := protowire.DecodeZigZag(encoded & math.MaxUint32) // brokers ignore higher bits
 	if size <= 0 || n < least || n > int64(len(r.rest)-size) {
 		r.isMalformed = true
 		return 0

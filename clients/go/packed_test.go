@@ -155,6 +155,19 @@ func TestMalformedPackedRecords(t *testing.T) {
 	}
 }
 
+// One such record must not stop a group for good.
+func TestHeadersThatBrokersAccept(t *testing.T) {
+	// The name's length has bits beyond 32, and the value's is -3.
+	packed := &narupb.PackedRecords{Index: indexOf(indexRow{}), Data: []byte("\x02\x82\x80\x80\x80\x70a\x05")}
+	list, err := recordsOf(&narupb.ConsumedBatch{Packed: packed})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h := list.appendTo(nil, 1)[0].Headers; len(h) != 1 || h[0].Name != "a" || h[0].Value != nil {
+		t.Errorf("got %v", h)
+	}
+}
+
 // Whatever passes the validation can be read.
 func FuzzPackedRecords(f *testing.F) {
 	for seed := range uint64(500) {

@@ -1584,8 +1584,8 @@ type ConsumedBatch struct {
 	// even after a truncation or a recreation of the topic. A member can thus recognize the records
 	// that it has processed on an earlier stream. Empty if unknown.
 	Origin string `protobuf:"bytes,5,opt,name=origin,proto3" json:"origin,omitempty"`
-	// Whether the partition's window is now full, so that no more of its records follow until some
-	// are processed. A member that collects records need not wait for more.
+	// Whether the window of the partition or of the stream is now full, so that records are held back
+	// until some are processed. A member that collects records need not wait for more.
 	IsWindowFull bool `protobuf:"varint,6,opt,name=is_window_full,json=isWindowFull,proto3" json:"is_window_full,omitempty"`
 	// Replaces `records` with RECORD_FORMAT_PACKED.
 	Packed        *PackedRecords `protobuf:"bytes,7,opt,name=packed,proto3" json:"packed,omitempty"`

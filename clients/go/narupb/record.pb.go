@@ -277,8 +277,8 @@ type PackedRecords struct {
 	//   timestamp_ms             epoch milliseconds
 	Index []byte `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
 	// The uncompressed bytes that `index` refers to. Headers are in Kafka's format: their count, and
-	// for each one the length of its name, the name, the length of its value or -1 for null, and the
-	// value. These numbers are encoded like a sint32. A name may be invalid UTF-8.
+	// for each one the length of its name, the name, the length of its value, and the value. These
+	// numbers are encoded like a sint32. A negative length means null. A name may be invalid UTF-8.
 	Data          []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
