@@ -7,7 +7,7 @@ import { RecordWriter, recordSize, varintSize } from './record-writer.ts'
 /** Holds a column for each field, so that a record needs no object, nor a buffer for its value. */
 export interface RecordRanges {
   readonly bytes: Buffer
-  /** For each record, the start and end in `bytes` of its key, and then of its value. -1 for null. */
+  /** The start and end in `bytes` of each record's key, and then of its value. -1 for null. */
   readonly ranges: readonly number[]
   readonly headers: readonly (readonly RecordHeader[])[]
   readonly timestamps: readonly (bigint | undefined)[]

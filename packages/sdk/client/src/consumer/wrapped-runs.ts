@@ -21,7 +21,7 @@ export function runOf(record: StoredRecord): RecordRun | undefined {
   return (record as Partial<RunWrapper>).run
 }
 
-/** The records of `wrappers` from `offset` on. The first wrapper may have been delivered in part. */
+/** The records of `wrappers` from `offset` on. The first may have been delivered in part. */
 export function unwrapRuns(wrappers: readonly StoredRecord[], offset = 0n): RecordRun[] {
   return wrappers
     .filter((wrapper) => wrapper.offset >= offset)

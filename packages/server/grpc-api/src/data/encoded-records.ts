@@ -40,7 +40,7 @@ export interface Encoding {
   readonly recordsField: number
 }
 
-/** Covers a record's row in a packed index, or the fields that a message has besides its content. */
+/** Covers a record's row in a packed index, or the fields of a message besides its content. */
 export const recordOverheadBytes = indexRowBytes
 /** The size of the records in one message. Small, so that a slow reader makes steady progress. */
 export const messageBytes = 128 << 10

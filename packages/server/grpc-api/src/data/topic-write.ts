@@ -123,9 +123,9 @@ export class TopicWrite {
    *
    * A keyed write to a topic that has just grown has a token of its own, and so runs alone: it may
    * be divided several times, and a later request must not reach the new partitions first. If the
-   * topic grows while a write is in flight, its retry may follow later writes into a partition. Those
-   * have other record keys, or they would have waited for it. Writes that name their partition
-   * could have the same keys, so they do not overlap with the others.
+   * topic grows while a write is in flight, its retry may follow later writes into a partition.
+   * Those have other record keys, or they would have waited for it. Writes that name their
+   * partition could have the same keys, so they do not overlap with the others.
    */
   get path(): unknown {
     if (this.#keyed === undefined) return this.#ports.producers.with(this.#options)
