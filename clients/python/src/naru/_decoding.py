@@ -32,8 +32,15 @@ class Records:
         raise NotImplementedError
 
     def iterate(self, start: int, stop: int) -> Iterator[Record]:
-        starts = range(start, stop, _CHUNK_RECORDS)
-        return chain.from_iterable(self.decode(n, min(n + _CHUNK_RECORDS, stop)) for n in starts)
+        return chain.from_iterable(self._chunks(start, stop))
+
+    def _chunks(self, start: int, stop: int) -> Iterator[list[Record]]:
+        # They start small, because a loop with slow records leaves after the first few.
+        size = 4
+        while start < stop:
+            yield self.decode(start, min(start + size, stop))
+            start += size
+            size = min(4 * size, _CHUNK_RECORDS)
 
 
 def records_of(topic: str, batch: consumer_pb2.ConsumedBatch | pb.PartitionRecords) -> Records:

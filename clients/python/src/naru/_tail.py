@@ -58,10 +58,10 @@ class TailReader(Reader):
             if (records := records_of(self._request.topic, frame.batch)).count:
                 self._has_batch = True
                 self.ready = self._follow(records)
-                return records.decode(0, 1)[0]
+                return next(self.ready, None)
 
     def _follow(self, records: Records) -> Iterator[Record]:
-        for record in records.iterate(1, records.count):
+        for record in records.iterate(0, records.count):
             if self.is_stopping:
                 return
             yield record
