@@ -47,8 +47,9 @@ func (c *Client) Produce(ctx context.Context, r Record, opts ...ProduceOption) (
 // ProduceAsync is like [Client.Produce], but returns once it has copied the record to the client's
 // buffer of 32 MiB. The context only limits the wait for space.
 //
-// Each partition is written in the order of the calls. If the broker rejects a record, the others
-// are still written. If the retries run out, all of the topic's buffered records fail.
+// Each partition is written in the order of the calls. While a topic gains partitions, that holds
+// only for records with the same key. If the broker rejects a record, the others are still written.
+// If the retries run out, all of the topic's buffered records fail.
 //
 // Unless ProduceAsync returns an error, done receives the result. The callbacks of a partition run
 // in order and delay the next request, so they must not block or call the client. If done is nil, a
