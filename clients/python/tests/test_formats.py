@@ -110,6 +110,12 @@ class DecodingTest(unittest.TestCase):
                     self.assertEqual(records.decode(start, stop), expected[start:stop])
                     self.assertEqual(records.offset_at(start), expected[start].offset)
 
+    def test_reads_every_header_length_that_brokers_accept(self) -> None:
+        # The name's length has bits beyond 32, and the value's is -3.
+        packed = {"index": bytes(32), "data": b"\x02\x82\x80\x80\x80\x70a\x05"}
+        [record] = records_of("t", PartitionRecords(packed=packed)).decode(0, 1)
+        self.assertEqual(record.headers, (("a", None),))
+
     def test_returns_ordinary_records_and_replaces_invalid_utf8_in_names(self) -> None:
         stored = naru.Record("t", 0, 5, b"k", b"v", (("a\udcff", None),), 1)
         [record] = records_of("t", PartitionRecords(packed=pack([stored]))).decode(0, 1)

@@ -132,5 +132,6 @@ def _read_sint32(data: bytes, position: int) -> tuple[int, int]:
         number |= (byte & 0x7F) << shift
         shift += 7
         position += 1
-    number |= byte << shift
+    # Brokers ignore the bits beyond 32.
+    number = (number | byte << shift) & 0xFFFF_FFFF
     return (number >> 1) ^ -(number & 1), position + 1
