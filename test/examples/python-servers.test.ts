@@ -1,4 +1,4 @@
-// The library in clients/python, inside the web servers and worker pools in which applications run it.
+// The library in clients/python, inside the web servers and worker pools of applications.
 import { execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
