@@ -26,7 +26,8 @@ class IteratorTest(ScriptedTest):
                 offsets += [record.offset, next(consumer).offset]
                 if len(offsets) > 10:
                     break
-            self.assertIsNone(next(consumer, None))
+            # Records remain, so this must not look like their end.
+            self.assertRaisesRegex(RuntimeError, "closed", next, consumer)
             return offsets
 
         reading = self.spawn(read)

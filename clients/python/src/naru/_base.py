@@ -61,6 +61,7 @@ class Handle[ReaderT: GroupReader | TailReader]:
             self._reader.abandon()
             raise
         if record is None:
+            self._is_exhausted = True
             yield from self._abandon()
         return record
 
@@ -69,7 +70,6 @@ class Handle[ReaderT: GroupReader | TailReader]:
         return self._reader.join()
 
     def _abandon(self) -> Operation[None]:
-        self._is_exhausted = True
         self._reader.abandon()
         return self._reader.join()
 

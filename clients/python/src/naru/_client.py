@@ -36,6 +36,7 @@ class _Iterator[ReaderT: GroupReader | TailReader](Handle[ReaderT]):
             while record := run(reader.next_record()):
                 yield record
                 yield from reader.ready
+            self._is_exhausted = True
 
     def __next__(self) -> Record:
         """Wait for a record, and leave the reader open. A consumer commits the previous record."""

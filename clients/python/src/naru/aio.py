@@ -56,6 +56,7 @@ class _Iterator[ReaderT: GroupReader | TailReader](Handle[ReaderT]):
                     if time.monotonic() >= _slice_ends:
                         await self._share_loop()
                     record = next(reader.ready, None)
+            self._is_exhausted = True
 
     async def __anext__(self) -> Record:
         """Wait for a record. A consumer commits the previous one. A cancelled call takes none."""
