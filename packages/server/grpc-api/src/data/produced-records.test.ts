@@ -25,9 +25,9 @@ const options = {
   isReplacement: false,
 }
 
-it('a batch of some records of a request has the bytes of a batch of their objects', () => {
+it('a batch of some records of a request has the bytes of a batch of their objects', async () => {
   const selection = fc.array(fc.tuple(record, fc.boolean()), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(selection, (entries) => {
       const records = entries.map(([entry]) => entry)
       const indexes = [...entries.keys()].filter((index) => index === 0 || entries[index]![1])
@@ -43,9 +43,9 @@ it('a batch of some records of a request has the bytes of a batch of their objec
   )
 })
 
-it('a response has the exact offset of each record', () => {
+it('a response has the exact offset of each record', async () => {
   const edge = fc.constantFrom(8n, 2n ** 31n, 2n ** 32n, 2n ** 53n, 2n ** 62n)
-  fc.assert(
+  await fc.assert(
     fc.property(
       edge,
       fc.array(fc.nat(2), { minLength: 1, size: 'medium' }),
