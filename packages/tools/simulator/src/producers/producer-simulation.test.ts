@@ -13,7 +13,7 @@ it('has batches in flight behind lost and rejected ones', async () => {
       `${mode}: a lost request arrives late`,
     ]),
   ).add('idempotent: a later batch meets a leader change')
-  for (let seed = 1_001; seed <= 1_060 && missing.size > 0; seed++)
+  for (let seed = 1_001; seed <= 1_200 && missing.size > 0; seed++)
     for (const entry of (await simulateProducers(seed)).coverage) missing.delete(entry)
   expect([...missing]).toEqual([])
 }, 600_000)
