@@ -3,11 +3,23 @@
  * deletes data by age reads this instead of `Clock.now`.
  */
 export interface ClusterTime {
-  /** The time to give a record. Undefined while this broker's clock is far from the majority's. */
+  /**
+   * The time to give a record that another broker could date instead. Undefined while this broker's
+   * clock is far from the majority's.
+   */
   recordTimeMs(): number | undefined
+  /**
+   * The time to give a record that only this broker can date. It is the majority's if this broker's
+   * clock is wrong, and undefined for the few seconds that it takes to find that out.
+   */
+  appendTimeMs(): number | undefined
+  /** Like `appendTimeMs`, for work that cannot be refused, such as the end of a transaction. */
+  agreedTimeMs(): number
   /**
    * The time against which to measure ages before a deletion. It is `-Infinity`, so that nothing is
    * old, unless the other brokers confirm this broker's clock.
    */
   expiryTimeMs(): number
+  /** The range of the clocks that may be right. A client's timestamp is judged by the nearer end. */
+  plausibleTimes(): { readonly earliestMs: number; readonly latestMs: number }
 }

@@ -4,6 +4,8 @@ export type { LivenessOutput, LivenessTiming } from './brokers/broker-liveness.t
 export { BrokerLiveness, defaultTiming } from './brokers/broker-liveness.ts'
 export type { SessionHeartbeat, SessionState } from './brokers/broker-session.ts'
 export { validateNotController } from './brokers/brokers.ts'
+export { CheckedClock, type ClockDispute } from './brokers/checked-clock.ts'
+export { type ClockComparison, ClockVotes, clockToleranceMs } from './brokers/clock-votes.ts'
 export { cordonedDirectories, isCordoned } from './brokers/cordon.ts'
 export { type DemotionCommand, DemotionPolicy } from './brokers/demotion-policy.ts'
 export {

@@ -11,6 +11,7 @@ import {
 import type { Address } from '@naru/base'
 import { RateLimitedAuditLog } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
+import { CheckedClock } from '@naru/metadata'
 import { BrokerMetrics } from '@naru/metrics'
 import { publicClusterId } from '@naru/model'
 import { RequestGate } from '@naru/network'
@@ -89,6 +90,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
     clock: options.clock,
     peers: { callPeer: async (peer, request) => components.metadata?.callPeer(peer, request) },
   })
+  const clusterTime = new CheckedClock(options.clock)
   const health: BrokerHealth = new BrokerHealth({
     nodeId,
     clock: options.clock,
@@ -118,7 +120,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const contact = new ContactMonitor(options)
   const network = resources.network && contact.observe(resources.network)
   const shared = { memory, pipeline, policy, health, metrics, operations, contact, network }
-  return startNode({ ...options, ...resources, ...shared }, components)
+  return startNode({ ...options, ...resources, ...shared, clusterTime }, components)
 }
 
 async function startNode(options: BrokerContext, components: BrokerComponents): Promise<Broker> {

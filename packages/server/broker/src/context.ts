@@ -11,7 +11,7 @@ import type {
   Supervisor,
 } from '@naru/base'
 import type { Compactor } from '@naru/log'
-import type { SupportedFeature } from '@naru/metadata'
+import type { CheckedClock, SupportedFeature } from '@naru/metadata'
 import type { BrokerMetrics } from '@naru/metrics'
 import type { PipelineOptions, RequestPipeline } from '@naru/pipeline'
 import type { MemoryUsage } from '@naru/platform'
@@ -56,6 +56,7 @@ export interface BrokerOptions extends PipelineOptions {
 
 /** The options plus the resources shared by all broker components. */
 export interface BrokerContext extends BrokerOptions, Resources {
+  readonly clusterTime: CheckedClock
   readonly memory: MemoryPool
   readonly pipeline: RequestPipeline
   readonly policy: ClientPolicy

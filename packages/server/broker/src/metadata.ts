@@ -117,6 +117,7 @@ export async function openMetadata(
     features,
     network: network ?? noNetwork(clock),
     clock,
+    clusterTime: options.clusterTime,
     random,
     logger,
     onFatal,

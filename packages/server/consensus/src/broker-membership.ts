@@ -7,6 +7,7 @@
  */
 import { type Clock, type Logger, sleep, type Timer } from '@naru/base'
 import type {
+  CheckedClock,
   HealthReport,
   MetadataImage,
   MetadataRecord,
@@ -33,6 +34,7 @@ export interface BrokerMembershipOptions {
   readonly features: readonly SupportedFeature[]
   readonly image: MetadataImage
   readonly clock: Clock
+  readonly clusterTime?: Pick<CheckedClock, 'onComparison'>
   readonly logger: Logger
   readonly metadataOffset: () => bigint
   /**
@@ -207,6 +209,9 @@ export class BrokerMembership {
   handleSessionState(state: SessionState): void {
     this.#unreachablePeers = state.unreachablePeers ?? []
     this.#warnings = state.warnings ?? []
+    // The `sequence` of another epoch may stem from the monotonic clock of an earlier process.
+    if (state.brokerEpoch === this.#session.brokerEpoch)
+      this.#options.clusterTime?.onComparison(state.clocks, Number(state.sequence))
     // If the controller has fenced this broker but the local metadata does not show it yet, that
     // metadata lacks the new leaders too. Such a response must not renew the lease.
     const isImageStale = state.isFenced && !state.isStale && !state.shouldShutDown && this.#isActive

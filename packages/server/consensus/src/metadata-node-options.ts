@@ -1,5 +1,6 @@
 import type { Clock, Logger, MessageNetwork, MessageStream, Random } from '@naru/base'
 import type {
+  CheckedClock,
   ControllerSettings,
   LivenessTiming,
   LogEnds,
@@ -61,6 +62,8 @@ export interface MetadataNodeOptions {
   /** Without it, a planned leader change does not wait for the new leader to catch up. */
   readonly prepareHandovers?: PrepareHandovers
   readonly clock: Clock
+  /** Receives the controller's comparisons of the brokers' clocks. */
+  readonly clusterTime?: Pick<CheckedClock, 'onComparison'>
   readonly random: Random
   readonly logger: Logger
   /** Called when metadata storage fails. The process must exit. */

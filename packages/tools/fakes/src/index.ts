@@ -23,3 +23,4 @@ export {
 export { SimulatedProcess } from './simulated-process.ts'
 export { SimulatedTransport } from './simulated-transport.ts'
 export { TcpProxy } from './tcp-proxy.ts'
+export { trustedTime } from './trusted-time.ts'

@@ -49,6 +49,16 @@ export interface CallResult {
   readonly failure?: string | undefined
 }
 
+export interface ClockComparison {
+  readonly majorityMs?: string | undefined
+  readonly outliers: readonly ClockReading[]
+}
+
+export interface ClockReading {
+  readonly nodeId: number
+  readonly timeMs: string
+}
+
 export interface ConnectRequest {
   readonly frame?: Frame | null | undefined
 }
@@ -246,6 +256,7 @@ export interface SessionHeartbeat {
   readonly peersDown: readonly number[]
   readonly sequence: string
   readonly health?: HealthReport | null | undefined
+  readonly wallTimeMs?: string | undefined
 }
 
 export interface SessionState {
@@ -256,6 +267,7 @@ export interface SessionState {
   readonly isStale: boolean
   readonly unreachablePeers: readonly number[]
   readonly warnings: readonly DemotionWarning[]
+  readonly clocks?: ClockComparison | null | undefined
 }
 
 export interface ShutdownNotice {

@@ -2,6 +2,7 @@ import { AdaptiveTimeout } from '@naru/base'
 import type { BrokerDemotion, NodeId } from '@naru/model'
 import type { Command } from '../commands/commands.ts'
 import type { BrokerImage } from '../image.ts'
+import type { ClockComparison } from './clock-votes.ts'
 import type { HealthReport } from './health-report.ts'
 
 /** The session timeout of a broker that is repeatedly late rises to at most this multiple. */
@@ -19,6 +20,8 @@ export interface SessionHeartbeat {
   readonly peersDown: readonly NodeId[]
   /** Absent until the broker has opened its directories. */
   readonly health?: HealthReport
+  /** The broker's wall clock. A broker that sends none has no vote in `ClockVotes`. */
+  readonly wallTimeMs?: number
   /** Means nothing to the controller, which repeats it in its response. */
   readonly sequence: bigint
 }
@@ -37,6 +40,8 @@ export interface SessionState {
   readonly unreachablePeers?: readonly NodeId[]
   /** The demotions that `naru.auto.demotion.enable=false` spares this broker. Default: none. */
   readonly warnings?: readonly BrokerDemotion[]
+  /** Absent if there is no other clock to compare the broker's with. */
+  readonly clocks?: ClockComparison
   readonly sequence: bigint
 }
 

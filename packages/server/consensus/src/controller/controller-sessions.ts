@@ -1,12 +1,13 @@
 /**
- * Controller side of broker sessions: feeds heartbeats to `BrokerLiveness` and `DemotionPolicy`,
- * and executes their outputs.
+ * Controller side of broker sessions: feeds heartbeats to `BrokerLiveness`, `DemotionPolicy` and
+ * `ClockVotes`, and executes their outputs.
  *
  * A response renews the broker's lease (see `../broker-membership.ts`).
  */
 import { type Clock, sleep } from '@naru/base'
 import {
   BrokerLiveness,
+  ClockVotes,
   type Command,
   type DemotionCommand,
   DemotionPolicy,
@@ -60,6 +61,7 @@ export class ControllerSessions {
   readonly #options: ControllerSessionsOptions
   readonly #liveness: BrokerLiveness
   readonly #demotions: DemotionPolicy
+  readonly #clocks: ClockVotes
   readonly #timer: DeadlineTimer
   #isStopped = false
 
@@ -68,6 +70,7 @@ export class ControllerSessions {
     const { nodeId, timing, image, clock, silentLeader } = options
     this.#liveness = new BrokerLiveness(nodeId, timing)
     this.#demotions = new DemotionPolicy(image)
+    this.#clocks = new ClockVotes({ nowMs: clock.monotonic(), lifetimeMs: timing.sessionTimeoutMs })
     this.#timer = new DeadlineTimer(clock, {
       onPause: (durationMs) => this.#liveness.paused(durationMs),
       // Deferred, so that heartbeats that have already arrived are read first.
@@ -88,10 +91,12 @@ export class ControllerSessions {
   }
 
   heartbeat(nodeId: number, heartbeat: SessionHeartbeat): void {
-    const { brokerEpoch, health } = heartbeat
+    const { brokerEpoch, health, wallTimeMs } = heartbeat
     const { image, appliedIndex } = this.#options
     const nowMs = this.#nowMs
-    if (health !== undefined && image.brokers.get(nodeId)?.brokerEpoch === brokerEpoch) {
+    const isCurrent = image.brokers.get(nodeId)?.brokerEpoch === brokerEpoch
+    if (isCurrent) this.#clocks.onHeartbeat(nodeId, wallTimeMs, nowMs)
+    if (isCurrent && health !== undefined) {
       for (const command of this.#demotions.onReport(nodeId, health, nowMs))
         void this.#submitDemotion(command)
     }
@@ -185,12 +190,15 @@ export class ControllerSessions {
   }
 
   #respond(to: number, response: SessionState): void {
-    const { nodeId, timing, leadsMajority, post, piggyback, respondLocally } = this.#options
+    const { nodeId, timing, image, clock } = this.#options
+    const { leadsMajority, post, piggyback, respondLocally } = this.#options
     // Without a majority, this controller may have been replaced by one that has fenced the broker.
     // It must not renew the broker's lease then.
     if (!leadsMajority(timing.sessionTimeoutMs * leaseFraction)) return
     const unreachablePeers = this.#demotions.unreachablePeersOf(to)
-    const session = { ...response, unreachablePeers, warnings: this.#demotions.warningsOf(to) }
+    const warnings = this.#demotions.warningsOf(to)
+    const clocks = this.#clocks.compare(image.brokers, clock.monotonic())
+    const session = { ...response, unreachablePeers, warnings, ...(clocks && { clocks }) }
     // Routine responses are piggybacked on the next Raft heartbeat, which halves the message count
     // of an idle cluster.
     const isUrgent = response.isFenced || response.shouldShutDown || response.isStale

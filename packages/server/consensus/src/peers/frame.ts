@@ -2,7 +2,7 @@
  * A frame batches everything sent to a peer in one event-loop tick. This module converts frames to
  * and from `naru.internal.v1.Frame`.
  */
-import type { HealthReport, SessionHeartbeat, SessionState } from '@naru/metadata'
+import type { ClockComparison, HealthReport, SessionHeartbeat, SessionState } from '@naru/metadata'
 import type * as proto from '@naru/proto/internal'
 import { type PeerMessage, raftFromWire, raftToWire } from './raft-wire.ts'
 
@@ -73,6 +73,7 @@ function heartbeatToWire({
   metadataOffset,
   sequence,
   health,
+  wallTimeMs,
   ...rest
 }: SessionHeartbeat): proto.SessionHeartbeat {
   const { offlineDirectories, peersDown } = rest
@@ -84,6 +85,7 @@ function heartbeatToWire({
     offlineDirectories: [...offlineDirectories],
     peersDown: [...peersDown],
     ...(health && { health: { ...health, appliedIndex: `${health.appliedIndex}` } }),
+    ...(wallTimeMs !== undefined && { wallTimeMs: `${wallTimeMs}` }),
   }
 }
 
@@ -96,6 +98,7 @@ function heartbeatFromWire(wire: proto.SessionHeartbeat): SessionHeartbeat {
     offlineDirectories: wire.offlineDirectories,
     peersDown: wire.peersDown,
     ...(wire.health && { health: healthFromWire(wire.health) }),
+    ...(wire.wallTimeMs !== undefined && { wallTimeMs: Number(wire.wallTimeMs) }),
     sequence: BigInt(wire.sequence),
   }
 }
@@ -105,11 +108,12 @@ function healthFromWire(wire: proto.HealthReport): HealthReport {
 }
 
 function sessionToWire(session: SessionState): proto.SessionState {
-  const { brokerEpoch, sequence, unreachablePeers = [], warnings = [], ...rest } = session
+  const { brokerEpoch, sequence, unreachablePeers = [], warnings = [], clocks, ...rest } = session
   return {
     ...rest,
     unreachablePeers,
     warnings,
+    ...(clocks && { clocks: clocksToWire(clocks) }),
     brokerEpoch: `${brokerEpoch}`,
     sequence: `${sequence}`,
   }
@@ -124,6 +128,21 @@ function sessionFromWire(wire: proto.SessionState): SessionState {
     isStale: wire.isStale,
     ...(wire.unreachablePeers.length > 0 && { unreachablePeers: wire.unreachablePeers }),
     ...(wire.warnings.length > 0 && { warnings: wire.warnings }),
+    ...(wire.clocks && { clocks: clocksFromWire(wire.clocks) }),
+  }
+}
+
+function clocksToWire({ majorityMs, outliers }: ClockComparison): proto.ClockComparison {
+  return {
+    ...(majorityMs !== undefined && { majorityMs: `${majorityMs}` }),
+    outliers: outliers.map(({ nodeId, timeMs }) => ({ nodeId, timeMs: `${timeMs}` })),
+  }
+}
+
+function clocksFromWire({ majorityMs, outliers }: proto.ClockComparison): ClockComparison {
+  return {
+    ...(majorityMs !== undefined && { majorityMs: Number(majorityMs) }),
+    outliers: outliers.map(({ nodeId, timeMs }) => ({ nodeId, timeMs: Number(timeMs) })),
   }
 }
 
