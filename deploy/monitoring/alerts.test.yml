@@ -73,6 +73,20 @@ tests:
           - { labels: '{alertname="NaruDiskNotWritable"}', value: 2 }
           - { labels: '{alertname="NaruPeerUnreachable"}', value: 1 }
 
+  - name: a wrong clock and a lack of a majority fire, and a brief jump does not
+    interval: 30s
+    input_series:
+      - { series: 'naru_clock_outvoted{job="a",instance="1"}', values: 1+0x5 }
+      - { series: 'naru_clock_outvoted{job="a",instance="2"}', values: 0 0 0 0 1 0 }
+      - { series: 'naru_clocks_undecided{job="b",instance="1"}', values: 1+0x5 }
+      - { series: 'naru_clocks_undecided{job="b",instance="2"}', values: 1+0x5 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="NaruClockWrong"}', value: 1 }
+          - { labels: '{alertname="NaruClocksDisagree"}', value: 1 }
+
   - name: a voter that stays without its vote fires, and a quick replacement does not
     interval: 30s
     input_series:

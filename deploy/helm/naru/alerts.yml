@@ -138,6 +138,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot repair a damaged log; run naru cluster health'
 
+      - alert: NaruClockWrong
+        expr: naru_clock_outvoted > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has a wrong clock, and deletes nothing by time; see naru cluster health'
+
+      - alert: NaruClocksDisagree
+        expr: max by (job) (naru_clocks_undecided) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The clocks of the brokers have no majority; see naru cluster health'
+
       - alert: NaruPeerUnreachable
         expr: naru_unreachable_peers > 0
         for: 1m

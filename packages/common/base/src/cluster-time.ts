@@ -1,6 +1,9 @@
+import type { Clock } from './clock.ts'
+import { Scheduler } from './scheduler.ts'
+
 /**
- * A broker's wall clock, checked against those of the other brokers. Whatever dates a record or
- * deletes data by age reads this instead of `Clock.now`.
+ * A broker's wall clock, checked against those of the other brokers. Whatever dates a client's
+ * record or deletes data by age reads this. All else in a broker reads its {@link agreedClock}.
  */
 export interface ClusterTime {
   /**
@@ -22,4 +25,16 @@ export interface ClusterTime {
   expiryTimeMs(): number
   /** The range of the clocks that may be right. A client's timestamp is judged by the nearer end. */
   plausibleTimes(): { readonly earliestMs: number; readonly latestMs: number }
+}
+
+/** A view of `clock` whose wall time is `agreedTimeMs`. */
+export function agreedClock(clock: Clock, time: Pick<ClusterTime, 'agreedTimeMs'>): Clock {
+  const view: Clock = {
+    now: () => time.agreedTimeMs(),
+    monotonic: () => clock.monotonic(),
+    setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+    setImmediate: (callback) => clock.setImmediate(callback),
+  }
+  Scheduler.share(clock, view)
+  return view
 }

@@ -65,6 +65,11 @@ export class Scheduler {
     return scheduler
   }
 
+  /** Declares that `view` stands for the same event loop as `clock`. */
+  static share(clock: SchedulerClock, view: SchedulerClock): void {
+    schedulers.set(view, Scheduler.of(clock))
+  }
+
   /**
    * Forgets the scheduler of a simulated clock that has dropped its pending callbacks, as in a
    * crash. That scheduler would wait for them forever.

@@ -1,5 +1,6 @@
 export type { HealthReport } from './cluster/broker-health.ts'
 export { BrokerHealth } from './cluster/broker-health.ts'
+export { describeClockDispute } from './cluster/clock-symptoms.ts'
 export { Cluster } from './cluster/cluster.ts'
 export type {
   ClusterAdmin,

@@ -9,7 +9,7 @@ import {
   serveSymptoms,
 } from '@naru/admin'
 import type { Address } from '@naru/base'
-import { RateLimitedAuditLog } from '@naru/base'
+import { agreedClock, RateLimitedAuditLog } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { CheckedClock } from '@naru/metadata'
 import { BrokerMetrics } from '@naru/metrics'
@@ -78,7 +78,9 @@ export interface QuorumView {
  * Starts a broker or a dedicated controller, and resolves once it serves requests. Disposal
  * performs a clean shutdown, and rejects with DiskHungError if a disk prevents that.
  */
-export function createBroker(options: BrokerOptions): Promise<Broker> {
+export function createBroker(machine: BrokerOptions): Promise<Broker> {
+  const clusterTime = new CheckedClock(machine.clock)
+  const options = { ...machine, clock: agreedClock(machine.clock, clusterTime), clusterTime }
   const components: BrokerComponents = {}
   const resources = createResources(options, () => components.dynamicConfig ?? options.config)
   const memory = createMemoryPool(options.config, options.clock)
@@ -90,7 +92,6 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
     clock: options.clock,
     peers: { callPeer: async (peer, request) => components.metadata?.callPeer(peer, request) },
   })
-  const clusterTime = new CheckedClock(options.clock)
   const health: BrokerHealth = new BrokerHealth({
     nodeId,
     clock: options.clock,
@@ -120,7 +121,7 @@ export function createBroker(options: BrokerOptions): Promise<Broker> {
   const contact = new ContactMonitor(options)
   const network = resources.network && contact.observe(resources.network)
   const shared = { memory, pipeline, policy, health, metrics, operations, contact, network }
-  return startNode({ ...options, ...resources, ...shared, clusterTime }, components)
+  return startNode({ ...options, ...resources, ...shared }, components)
 }
 
 async function startNode(options: BrokerContext, components: BrokerComponents): Promise<Broker> {

@@ -56,6 +56,8 @@ export interface BrokerOptions extends PipelineOptions {
 
 /** The options plus the resources shared by all broker components. */
 export interface BrokerContext extends BrokerOptions, Resources {
+  /** Tells the majority's time while the machine's clock is wrong. */
+  readonly clock: Clock
   readonly clusterTime: CheckedClock
   readonly memory: MemoryPool
   readonly pipeline: RequestPipeline

@@ -6,7 +6,7 @@ import { offsetsTopic } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
 import type { CoordinatorHosting } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'
-import type { BrokerOptions } from './context.ts'
+import type { BrokerContext } from './context.ts'
 
 export interface GroupComponents {
   readonly groupConfigs: GroupConfigs
@@ -14,7 +14,7 @@ export interface GroupComponents {
 }
 
 export function createGroups(
-  { config, clock, random, logger }: BrokerOptions,
+  { config, clock, clusterTime, random, logger }: BrokerContext,
   {
     metadata,
     partitions,
@@ -53,6 +53,7 @@ export function createGroups(
     maxSeries: config.get('naru.metrics.max.series'),
     commitTimeoutMs: config.get('offsets.commit.timeout.ms'),
     clock,
+    clusterTime,
     random,
     logger: logger.child('groups'),
   })

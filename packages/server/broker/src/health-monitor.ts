@@ -1,8 +1,9 @@
 /** Probes this broker's disks and links, and reports the results in its heartbeats. */
+import { describeClockDispute } from '@naru/admin'
 import type { Timer } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { DiskProbe, LogDirectory } from '@naru/log'
-import type { DiskReport } from '@naru/metadata'
+import type { CheckedClock, DiskReport } from '@naru/metadata'
 import { type BrokerDemotion, formatDemotion, type NodeId } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
 import { type LinkProbes, linkProbeTickMs } from '@naru/replication'
@@ -23,6 +24,7 @@ export class HealthMonitor implements Disposable {
   readonly #probes = new Map<string, { readonly path: string; readonly probe: DiskProbe }>()
   #unreachablePeers: readonly NodeId[] = []
   #warnings: readonly BrokerDemotion[] = []
+  #hasClockFault = false
   #timer: Timer | undefined
 
   constructor(context: BrokerContext, monitored: Monitored) {
@@ -52,6 +54,10 @@ export class HealthMonitor implements Disposable {
 
   get warnings(): readonly BrokerDemotion[] {
     return this.#warnings
+  }
+
+  get clock(): CheckedClock {
+    return this.#context.clusterTime
   }
 
   [Symbol.dispose](): void {
@@ -87,7 +93,17 @@ export class HealthMonitor implements Disposable {
       partitions.reviewFollowers().catch(this.#context.onFatal)
     }
     this.#updateWarnings(metadata.membership.warnings)
+    this.#logClockFault()
     this.#timer = this.#context.clock.setTimer(linkProbeTickMs, () => this.#tick())
+  }
+
+  #logClockFault(): void {
+    const { config, clusterTime, logger } = this.#context
+    const [problem] = describeClockDispute(config.nodeId, clusterTime.dispute)
+    if (this.#hasClockFault === (problem !== undefined)) return
+    this.#hasClockFault = problem !== undefined
+    if (this.#hasClockFault) logger.warn('clock-skewed', { problem })
+    else logger.info('clock-skewed-cleared')
   }
 
   #updateWarnings(warnings: readonly BrokerDemotion[]): void {

@@ -84,6 +84,7 @@ export async function startPartitions(
     logger,
     deps: {
       ...replication.deps,
+      clusterTime: options.clusterTime,
       contact: options.contact,
       traffic: metrics.traffic,
       schemas,

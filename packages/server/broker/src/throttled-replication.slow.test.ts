@@ -3,7 +3,13 @@
 
 import { MemoryPool, silentLogger } from '@naru/base'
 import { internalListener } from '@naru/consensus'
-import { SeededRandom, SimulatedClock, SimulatedDisk, SimulatedNetwork } from '@naru/fakes'
+import {
+  SeededRandom,
+  SimulatedClock,
+  SimulatedDisk,
+  SimulatedNetwork,
+  trustedTime,
+} from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage, type MetadataImage, type MetadataRecord, replay } from '@naru/metadata'
 import { resourceTypes } from '@naru/model'
@@ -168,7 +174,7 @@ class TestEnvironment {
       nodeId,
       image,
       logger: silentLogger,
-      deps: replication.deps,
+      deps: { ...replication.deps, clusterTime: trustedTime(replication.deps.clock) },
       directories: new Map([[directoryIds[nodeId - 1] as string, directory]]),
       configOf: (name) => configs.of(name),
       isRegistered: () => true,

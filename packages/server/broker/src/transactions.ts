@@ -69,6 +69,7 @@ export function createTransactions(
     producerIds,
     markers,
     clock,
+    clusterTime: options.clusterTime,
     logger,
   })
   const transactionVerifier = new PartitionVerifier({

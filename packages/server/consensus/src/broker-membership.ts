@@ -34,7 +34,7 @@ export interface BrokerMembershipOptions {
   readonly features: readonly SupportedFeature[]
   readonly image: MetadataImage
   readonly clock: Clock
-  readonly clusterTime?: Pick<CheckedClock, 'onComparison'>
+  readonly clusterTime?: CheckedClock
   readonly logger: Logger
   readonly metadataOffset: () => bigint
   /**
@@ -183,8 +183,10 @@ export class BrokerMembership {
 
   /** The broker heartbeat, as a frame to piggyback on other messages to the controller. */
   nextHeartbeat(): Frame {
-    const heartbeat = this.#session.nextHeartbeat()
-    if (heartbeat === undefined) return {}
+    const session = this.#session.nextHeartbeat()
+    if (session === undefined) return {}
+    const { clusterTime, clock } = this.#options
+    const heartbeat = { ...session, wallTimeMs: Math.floor((clusterTime?.own ?? clock).now()) }
     if (this.#health === undefined) return { heartbeat }
     const health = { ...this.#health, appliedIndex: this.#options.appliedIndex() }
     return { heartbeat: { ...heartbeat, health } }

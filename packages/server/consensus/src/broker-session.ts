@@ -114,7 +114,6 @@ export class BrokerSession {
       wantShutdown: this.#wantShutdown,
       offlineDirectories: this.#offlineDirectories,
       peersDown: [],
-      wallTimeMs: Math.floor(this.#options.clock.now()),
       sequence: BigInt(Math.floor(this.#options.clock.monotonic())),
     }
   }

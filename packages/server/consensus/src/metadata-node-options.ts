@@ -62,8 +62,8 @@ export interface MetadataNodeOptions {
   /** Without it, a planned leader change does not wait for the new leader to catch up. */
   readonly prepareHandovers?: PrepareHandovers
   readonly clock: Clock
-  /** Receives the controller's comparisons of the brokers' clocks. */
-  readonly clusterTime?: Pick<CheckedClock, 'onComparison'>
+  /** Supplies the time for heartbeats, and receives the controller's comparisons of the clocks. */
+  readonly clusterTime?: CheckedClock
   readonly random: Random
   readonly logger: Logger
   /** Called when metadata storage fails. The process must exit. */

@@ -267,6 +267,8 @@ export class MetadataNode implements AsyncDisposable {
         connectedPeers: () => this.#startedMember.links.connectedPeers,
         closedStreams: () => this.#startedMember.links.closedStreams,
         respondLocally: (state) => this.#events.session(state),
+        // A dedicated controller sends no heartbeats, but dates metadata such as deleted topics.
+        clusterTime: this.#options.controller.isDedicated ? this.#options.clusterTime : undefined,
       },
     })
   }

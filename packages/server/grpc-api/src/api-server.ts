@@ -7,6 +7,7 @@ import { type CallerPorts, Callers } from './calls/callers.ts'
 import { explainHealthChecks } from './calls/health-checks.ts'
 import { type PipelinePorts, throughPipeline } from './calls/pipeline-call.ts'
 import { addService } from './calls/service.ts'
+import type { CallPorts } from './calls/unary-call.ts'
 import { type DataPorts, dataServices } from './data/data-services.ts'
 import {
   type LimitedServerOptions,
@@ -22,8 +23,12 @@ const drainTimeoutMs = 5_000
 export interface ApiPorts
   extends AdminPorts,
     CallerPorts,
+    Pick<CallPorts, 'machineClock'>,
     LimitedServerOptions,
-    Pick<DataPorts, 'localMetadata' | 'acceptKafka' | 'maxStreams' | 'sharePercent'> {
+    Pick<
+      DataPorts,
+      'localMetadata' | 'clusterTime' | 'acceptKafka' | 'maxStreams' | 'sharePercent'
+    > {
   readonly pipeline: PipelinePorts['pipeline']
   readonly listener?: string
   readonly authenticator?: PipelinePorts['authenticator']

@@ -16,7 +16,7 @@ import {
   unlimitedConnections,
 } from '@naru/base'
 import { NaruError } from '@naru/client'
-import { TcpProxy } from '@naru/fakes'
+import { TcpProxy, trustedTime } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
@@ -97,6 +97,7 @@ async function serve(
     maxStreams: 10,
     keepaliveMs: 20_000,
     clock: systemClock,
+    clusterTime: trustedTime(systemClock),
     random: systemRandom,
     logger: silentLogger,
     admin: { ...hangingAdmin, ...admin },
@@ -668,6 +669,7 @@ describe('the server', () => {
       maxStreams: 10,
       keepaliveMs: 20_000,
       clock: systemClock,
+      clusterTime: trustedTime(systemClock),
       random: systemRandom,
       logger: silentLogger,
       admin: hangingAdmin,

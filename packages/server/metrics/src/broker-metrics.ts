@@ -126,9 +126,14 @@ export class BrokerMetrics implements AsyncDisposable {
 
 function collectMeasurements(
   samples: Samples,
-  { disks, unreachablePeers, warnings = [] }: Measurements,
+  { disks, unreachablePeers, warnings = [], clock }: Measurements,
 ): void {
   samples.set('naru_unreachable_peers', unreachablePeers.length)
+  if (clock !== undefined) {
+    samples.set('naru_clock_skew_seconds', clock.skewMs / 1_000)
+    samples.set('naru_clock_outvoted', clock.isOutvoted)
+    samples.set('naru_clocks_undecided', clock.dispute?.hasMajority === false)
+  }
   samples.declare('naru_demotion_warning')
   for (const { reason, directory: dir } of warnings)
     samples.add('naru_demotion_warning', { reason, dir }, 1)

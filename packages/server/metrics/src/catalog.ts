@@ -94,6 +94,11 @@ const replication = {
     'dir',
   ),
   naru_unreachable_peers: gauge('Brokers with which this one cannot exchange records.'),
+  naru_clock_skew_seconds: gauge(
+    "How far this broker's clock is ahead of the majority's; 0 if that is unknown.",
+  ),
+  naru_clock_outvoted: gauge("1 if this broker's clock is over 5 minutes from the majority's."),
+  naru_clocks_undecided: gauge("1 if the brokers' clocks disagree and have no majority."),
   kafka_topic_partition_current_offset: gauge('High watermark of a led partition.', ...partition),
   naru_partition_missed_offset: gauge(
     'Highest offset that a client has tried to fetch from this replica after its deletion.',

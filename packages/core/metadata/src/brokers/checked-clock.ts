@@ -24,7 +24,10 @@ export interface ClockDispute {
 }
 
 export class CheckedClock implements ClusterTime {
-  readonly #clock: Pick<Clock, 'now' | 'monotonic'>
+  /** The machine's clock. */
+  readonly own: Pick<Clock, 'now' | 'monotonic'>
+  /** Until the controller's first verdict, which takes a session timeout at most. */
+  #isUnchecked = true
   /** Whether the controller has no other clock to compare this one with. */
   #isAlone = false
   /** The reference minus the monotonic time. */
@@ -37,7 +40,7 @@ export class CheckedClock implements ClusterTime {
   #dispute: ClockDispute | undefined
 
   constructor(clock: Pick<Clock, 'now' | 'monotonic'>) {
-    this.#clock = clock
+    this.own = clock
   }
 
   get dispute(): ClockDispute | undefined {
@@ -46,7 +49,7 @@ export class CheckedClock implements ClusterTime {
 
   /** How far this clock is ahead of the reference, or 0 if there is none. */
   get skewMs(): number {
-    const ownMs = this.#clock.now()
+    const ownMs = this.own.now()
     return ownMs - (this.#referenceMs() ?? ownMs)
   }
 
@@ -57,11 +60,12 @@ export class CheckedClock implements ClusterTime {
 
   /** Takes the comparison in the response to the heartbeat that left at the monotonic `sentMs`. */
   onComparison(comparison: ClockComparison | undefined, sentMs: number): void {
-    const nowMs = this.#clock.monotonic()
+    const nowMs = this.own.monotonic()
     if (nowMs - sentMs > maxRoundTripMs) return
     this.#isAlone = comparison === undefined
     const { majorityMs, outliers = [] } = comparison ?? {}
     if (!this.#isAlone && majorityMs === undefined && outliers.length === 0) return
+    this.#isUnchecked = false
     this.#hasMajority = majorityMs !== undefined
     this.#voteOffsetsMs = this.#hasMajority ? [] : outliers.map(({ timeMs }) => timeMs - nowMs)
     // The reference outlasts its majority, as in a rolling restart, while some clock supports it.
@@ -81,27 +85,29 @@ export class CheckedClock implements ClusterTime {
 
   recordTimeMs(): number | undefined {
     // Without a majority, no other broker is known to be better off.
-    return this.#timeMs(this.#ownDisagreement.isSettled && !this.#hasMajority)
+    return this.#dateMs(this.#ownDisagreement.isSettled && !this.#hasMajority)
   }
 
   appendTimeMs(): number | undefined {
-    return this.#timeMs(this.#ownDisagreement.isSettled)
+    return this.#dateMs(this.#ownDisagreement.isSettled)
   }
 
   agreedTimeMs(): number {
-    return this.#timeMs(true) ?? this.#clock.now()
+    const ownMs = this.own.now()
+    const referenceMs = this.#referenceMs() ?? ownMs
+    return clocksAgree(ownMs, referenceMs) ? ownMs : referenceMs
   }
 
   expiryTimeMs(): number {
-    const ownMs = this.#clock.now()
+    const ownMs = this.own.now()
     const referenceMs = this.#isAlone ? ownMs : this.#referenceMs()
     const isConfirmed = referenceMs !== undefined && clocksAgree(ownMs, referenceMs)
     return isConfirmed ? Math.min(ownMs, referenceMs) : Number.NEGATIVE_INFINITY
   }
 
   plausibleTimes(): { earliestMs: number; latestMs: number } {
-    const ownMs = this.#clock.now()
-    const nowMs = this.#clock.monotonic()
+    const ownMs = this.own.now()
+    const nowMs = this.own.monotonic()
     const referenceMs = this.#referenceMs() ?? ownMs
     const otherMs = clocksAgree(ownMs, referenceMs) ? ownMs : referenceMs
     const times = { earliestMs: Math.min(ownMs, otherMs), latestMs: Math.max(ownMs, otherMs) }
@@ -112,16 +118,22 @@ export class CheckedClock implements ClusterTime {
     return times
   }
 
-  #timeMs(mayCorrect: boolean): number | undefined {
-    const ownMs = this.#clock.now()
+  #dateMs(mayCorrect: boolean): number | undefined {
+    const ownMs = this.own.now()
+    if (this.#isUnchecked) return undefined
     const referenceMs = this.#referenceMs()
-    if (referenceMs === undefined || clocksAgree(ownMs, referenceMs)) return ownMs
+    if (referenceMs === undefined) {
+      // Nothing shows which clock is right. A late date cannot make a record expire early.
+      const { latestMs } = this.plausibleTimes()
+      return clocksAgree(ownMs, latestMs) ? ownMs : latestMs
+    }
+    if (clocksAgree(ownMs, referenceMs)) return ownMs
     return mayCorrect ? referenceMs : undefined
   }
 
   #referenceMs(): number | undefined {
     const offsetMs = this.#referenceOffsetMs
-    return offsetMs === undefined ? undefined : Math.floor(this.#clock.monotonic() + offsetMs)
+    return offsetMs === undefined ? undefined : Math.floor(this.own.monotonic() + offsetMs)
   }
 }
 

@@ -132,6 +132,13 @@ export class BrokerHealth {
    * could deadlock. Peers find each other whether or not they are ready.
    */
   readiness(): HealthReport {
+    const report = this.#participation()
+    if (!report.isHealthy || this.measurements.clock?.isOutvoted !== true) return report
+    return { ...report, isHealthy: false, status: 'wrong-clock' }
+  }
+
+  /** Whether the cluster can count on this node. A wrong clock affects only some of its clients. */
+  #participation(): HealthReport {
     if (this.stage !== 'serving') return this.#stageReport(this.stage)
     const rivals = this.#rivals
     if (rivals.length > 0) {
@@ -151,7 +158,7 @@ export class BrokerHealth {
   get obstacle(): string | undefined {
     if (this.stage === 'serving' && this.#access?.metadata.membership?.hasValidLease === false)
       return 'The broker has no contact with a leader of the metadata quorum'
-    const { isHealthy, reasons } = this.readiness()
+    const { isHealthy, reasons } = this.#participation()
     return isHealthy ? undefined : reasons[0]
   }
 
@@ -233,7 +240,7 @@ export class BrokerHealth {
   }
 
   async #reasonsToDelayStop(): Promise<string[]> {
-    if (this.#access === undefined || !this.readiness().isHealthy) return []
+    if (this.#access === undefined || !this.#participation().isHealthy) return []
     const { metadata, cluster } = this.#access
     const settled = new AbortController()
     const timeout = sleep(this.#clock, quorumTimeoutMs, settled.signal)

@@ -4,10 +4,11 @@
  * single broker, if all brokers share the fault, if one link is broken, or if demotion is disabled.
  */
 import { pluralize } from '@naru/base'
-import { type DiskReport, hungDiskMs } from '@naru/metadata'
+import { type CheckedClock, type DiskReport, hungDiskMs } from '@naru/metadata'
 import { type BrokerDemotion, describeFault, type NodeId } from '@naru/model'
 import { array, string, struct } from '@naru/protocol'
 import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
+import { describeClockDispute } from './clock-symptoms.ts'
 
 export interface Measurements {
   readonly disks: readonly DiskReport[]
@@ -15,6 +16,7 @@ export interface Measurements {
   readonly unreachablePeers: readonly NodeId[]
   /** The demotions that `naru.auto.demotion.enable=false` spares this broker. Default: none. */
   readonly warnings?: readonly BrokerDemotion[]
+  readonly clock?: Pick<CheckedClock, 'dispute' | 'isOutvoted' | 'skewMs'>
 }
 
 /** A broker's coordinators, by type. */
@@ -42,7 +44,7 @@ const retentionWarnings = defineOperation({
 /** Describes the measured faults that no demotion of the broker or of a peer accounts for. */
 export function describeSymptoms(
   nodeId: NodeId,
-  { disks, unreachablePeers, warnings = [] }: Measurements,
+  { disks, unreachablePeers, warnings = [], clock }: Measurements,
   demotionsOf: (nodeId: NodeId) => readonly BrokerDemotion[],
 ): string[] {
   const isReported = (id: NodeId, fault: BrokerDemotion) =>
@@ -61,6 +63,7 @@ export function describeSymptoms(
     if (!isReported(nodeId, network) && !isReported(peer, network))
       described.push(describeFault(nodeId, `cannot reach broker ${peer}`, network))
   }
+  described.push(...describeClockDispute(nodeId, clock?.dispute))
   return [...warnings.map((it) => describeFault(nodeId, 'would be demoted', it)), ...described]
 }
 

@@ -93,6 +93,8 @@ export async function startGrpcListener(
         tls: tls?.acceptor,
         authenticator,
         clock,
+        clusterTime: options.clusterTime,
+        machineClock: options.clusterTime.own,
         random,
         memory: options.memory,
         logger: logger.child('grpc'),

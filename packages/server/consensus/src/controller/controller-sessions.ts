@@ -7,6 +7,7 @@
 import { type Clock, sleep } from '@naru/base'
 import {
   BrokerLiveness,
+  type CheckedClock,
   ClockVotes,
   type Command,
   type DemotionCommand,
@@ -43,6 +44,8 @@ export interface SessionPorts {
   readonly closedStreams: () => Iterable<ClosedStream>
   /** Delivers a heartbeat response to the broker in this process. */
   readonly respondLocally: (state: SessionState) => void
+  /** Receives every comparison of the brokers' clocks. */
+  readonly clusterTime?: CheckedClock | undefined
 }
 
 export interface ControllerSessionsOptions extends SessionPorts {
@@ -190,7 +193,7 @@ export class ControllerSessions {
   }
 
   #respond(to: number, response: SessionState): void {
-    const { nodeId, timing, image, clock } = this.#options
+    const { nodeId, timing, image, clock, clusterTime } = this.#options
     const { leadsMajority, post, piggyback, respondLocally } = this.#options
     // Without a majority, this controller may have been replaced by one that has fenced the broker.
     // It must not renew the broker's lease then.
@@ -198,6 +201,7 @@ export class ControllerSessions {
     const unreachablePeers = this.#demotions.unreachablePeersOf(to)
     const warnings = this.#demotions.warningsOf(to)
     const clocks = this.#clocks.compare(image.brokers, clock.monotonic())
+    clusterTime?.onComparison(clocks, clock.monotonic())
     const session = { ...response, unreachablePeers, warnings, ...(clocks && { clocks }) }
     // Routine responses are piggybacked on the next Raft heartbeat, which halves the message count
     // of an idle cluster.

@@ -1,6 +1,6 @@
 // A group coordinator with a tiny cache, checked against a plain replay of its log.
 import { silentLogger } from '@naru/base'
-import { SeededRandom, SimulatedClock } from '@naru/fakes'
+import { SeededRandom, SimulatedClock, trustedTime } from '@naru/fakes'
 import {
   defaultGroupSettings,
   GroupCoordinator,
@@ -263,7 +263,7 @@ describe('idle groups', () => {
       firstCheckMs: 0,
       apply: (core, groupId, time) => core.applyRetention(groupId, time),
     }
-    void enforceRetention(broker.runtime, retention, clock)
+    void enforceRetention(broker.runtime, retention, { clock, clusterTime: trustedTime(clock) })
     await clock.drive(clock.sleep(settings.offsetsRetentionMs / 2 - 120_000))
     expect(await clock.drive(broker.list())).toHaveLength(110)
     await clock.drive(clock.sleep(240_000))

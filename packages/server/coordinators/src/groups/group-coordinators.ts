@@ -2,7 +2,7 @@
  * The groups that this broker coordinates: those in the partitions of `__consumer_offsets` that it
  * leads.
  */
-import { type Random, randomId } from '@naru/base'
+import { type ClusterTime, type Random, randomId } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import {
   GroupCoordinator,
@@ -40,6 +40,7 @@ import { EvictedGroups } from './evicted-groups.ts'
 import { PatternMatching } from './pattern-matching.ts'
 
 export interface GroupCoordinatorsOptions extends CoordinatorHostOptions {
+  readonly clusterTime: ClusterTime
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly settings: GroupSettings
   readonly random: Random
@@ -230,6 +231,6 @@ export class GroupCoordinators {
       firstCheckMs: settings.retentionCheckMs,
       apply: (core, groupId, time) => core.applyRetention(groupId, time),
     }
-    void enforceRetention(runtime, retention, clock)
+    void enforceRetention(runtime, retention, this.#options)
   }
 }

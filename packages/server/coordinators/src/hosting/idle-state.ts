@@ -3,7 +3,7 @@
  * failover. An idle id may be only in the coordinator's checkpoint on disk, whose index lists the
  * ids by the time since which they are idle.
  */
-import { type Clock, sleep } from '@naru/base'
+import { type Clock, type ClusterTime, sleep } from '@naru/base'
 import type { IndexEntry, IndexRange } from '../checkpoints/checkpoint-format.ts'
 import type { ClockReading, CoordinatorCore } from '../runtime/coordinator-core.ts'
 import type { CoordinatorRuntime } from '../runtime/coordinator-runtime.ts'
@@ -28,14 +28,17 @@ const idsPerPreload = 16
 export async function enforceRetention<C, R, S>(
   runtime: Runtime<C, R, S>,
   { retentionMs, checkIntervalMs, firstCheckMs, apply }: Retention<C>,
-  clock: Clock,
+  { clock, clusterTime }: { readonly clock: Clock; readonly clusterTime: ClusterTime },
 ): Promise<void> {
   await sleep(clock, firstCheckMs, runtime.signal)
   await runtime.whenLoaded
   while (runtime.isActive) {
-    await runtime.forEachResident(apply)
-    for await (const entries of runtime.scan({ toMs: clock.now() - retentionMs }))
-      await visit(runtime, entries, apply)
+    const nowMs = clusterTime.expiryTimeMs()
+    if (Number.isFinite(nowMs)) {
+      await runtime.forEachResident(apply)
+      for await (const entries of runtime.scan({ toMs: nowMs - retentionMs }))
+        await visit(runtime, entries, apply)
+    }
     await sleep(clock, checkIntervalMs, runtime.signal)
   }
 }

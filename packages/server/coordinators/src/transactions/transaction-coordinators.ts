@@ -2,6 +2,7 @@
  * The transactional ids that this broker coordinates: those in the partitions of
  * `__transaction_state` that it leads.
  */
+import type { ClusterTime } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import { firstProducerIdOf } from '@naru/metadata'
 import {
@@ -42,6 +43,7 @@ import type { PartitionErrors } from './partitions-operation.ts'
 import type { ProducerIds } from './producer-ids.ts'
 
 export interface TransactionCoordinatorsOptions extends CoordinatorHostOptions {
+  readonly clusterTime: ClusterTime
   readonly nodeId: NodeId
   readonly metadata: Pick<MetadataRuntime, 'image'>
   readonly settings: TransactionSettings
@@ -87,7 +89,7 @@ export class TransactionCoordinators {
           },
           writeMarkers: (prepared) => void this.#complete(prepared, shard),
         }),
-      onCreated: (runtime) => void enforceRetention(runtime, retention, clock),
+      onCreated: (runtime) => void enforceRetention(runtime, retention, options),
     })
   }
 

@@ -2,6 +2,7 @@ import * as grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import type { EventsPage, EventsRequest, EventWatcher } from '@naru/admin'
 import { type Clock, MemoryPool, silentLogger, unlimitedConnections } from '@naru/base'
+import { trustedTime } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { RequestPipeline } from '@naru/pipeline'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
@@ -39,6 +40,7 @@ async function serve(events: EventWatcher, clock: Clock = systemClock): Promise<
     quota: unlimitedConnections,
     maxIdleMs: 600_000,
     maxStreams: 10,
+    clusterTime: trustedTime(clock),
     keepaliveMs: 20_000,
     clock,
     random: systemRandom,

@@ -33,11 +33,13 @@ export interface CallPorts {
   readonly random: Random
   readonly logger: Logger
   readonly inFlight: InFlightCalls
+  /** The clock by which the gRPC library states deadlines. Default: `clock`. */
+  readonly machineClock?: Pick<Clock, 'now'>
 }
 
 /** Wraps a unary handler with a request id, a deadline, an abort signal and error details. */
 export function unaryCall<Request, Response extends object>(
-  { clock, random, logger, inFlight }: CallPorts,
+  { clock, machineClock = clock, random, logger, inFlight }: CallPorts,
   handle: UnaryHandler<Request, Response>,
 ): handleUnaryCall<Request, Response> {
   return (call, callback) => {
@@ -47,7 +49,7 @@ export function unaryCall<Request, Response extends object>(
     inFlight.start()
     const deadlineMs = Number(call.getDeadline())
     const hasDeadline = Number.isFinite(deadlineMs)
-    const timeoutMs = hasDeadline ? Math.max(0, deadlineMs - clock.now()) : defaultTimeoutMs
+    const timeoutMs = hasDeadline ? Math.max(0, deadlineMs - machineClock.now()) : defaultTimeoutMs
 
     const finish = (complete: () => void) => {
       if (isDone) return

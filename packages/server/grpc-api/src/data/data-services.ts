@@ -9,11 +9,13 @@ import { kafkaService } from './kafka-service.ts'
 import { metadataService } from './metadata-service.ts'
 import { producerService } from './producer-service.ts'
 import { queueService } from './queue-service.ts'
+import type { RecordTime } from './record-time.ts'
 import type { StreamLimits } from './stream-quota.ts'
 
 export interface DataPorts extends StreamLimits {
   readonly localMetadata: LocalMetadata
   readonly clock: Clock
+  readonly clusterTime: RecordTime
   readonly memory: MemoryPool
   readonly maxMessageBytes: number
   /** Accepts a Kafka protocol connection tunneled over gRPC. */
@@ -23,7 +25,7 @@ export interface DataPorts extends StreamLimits {
 export function dataServices(ports: DataPorts): AnyService[] {
   const { localMetadata, clock, maxMessageBytes } = ports
   return [
-    producerService(localMetadata.image, clock, ports.memory, ports),
+    producerService(localMetadata.image, ports),
     consumerService(localMetadata, clock, ports),
     queueService(localMetadata, clock, ports.memory, ports),
     metadataService(localMetadata, clock, maxMessageBytes),

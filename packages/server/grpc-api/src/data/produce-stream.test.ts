@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { MemoryPool } from '@naru/base'
 import { type Client, NaruError, partitionForKey, type TopicPartition } from '@naru/client'
 import { batchApi } from '@naru/client/internal'
-import { SimulatedClock } from '@naru/fakes'
+import { SimulatedClock, trustedTime } from '@naru/fakes'
 import { emptyImage } from '@naru/metadata'
 import { kafkaErrors } from '@naru/model'
 import { recordsOf } from '@naru/records'
@@ -60,6 +60,7 @@ function streamOf(requests: number[][]) {
   const ended = produceStream(stream as never, {
     client,
     clock,
+    clusterTime: trustedTime(clock),
     principal,
     producers: new SharedProducers(client, {}),
     recentKeys: new RecentKeys(clock),

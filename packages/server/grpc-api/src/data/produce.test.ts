@@ -17,11 +17,13 @@ let written: Map<number, string[]>
 /** Injected write errors, by partition. */
 let failures: Map<number, NaruError>
 let producerIds: bigint[]
+let isClockWrong: boolean
 
 beforeEach(() => {
   written = new Map()
   failures = new Map()
   producerIds = []
+  isClockWrong = false
 })
 
 const client = {
@@ -64,6 +66,7 @@ function send(keys: readonly (string | undefined)[], overrides: object = {}) {
       client,
       producers,
       clock,
+      clusterTime: { recordTimeMs: () => (isClockWrong ? undefined : clock.now()) },
       image: emptyImage(),
       principal: 'User:a',
       recentKeys: new RecentKeys(clock),
@@ -96,6 +99,15 @@ it('reports an unknown outcome after a partial write', async () => {
   expect(await send(['a', 'b', 'c', 'd', 'e', 'f'])).toMatchObject({ name: 'REQUEST_TIMED_OUT' })
   for (const partition of partitions) failures.set(partition, rejection)
   expect(await send(['a', 'b', 'c'])).toMatchObject({ name: 'NOT_ENOUGH_REPLICAS' })
+})
+
+it('with a wrong clock, writes only requests whose records all have a timestamp', async () => {
+  isClockWrong = true
+  const dated = { key: null, value: Buffer.from('0'), headers: [], timestamp: 5n }
+  const records = [dated, { ...dated, timestamp: undefined }]
+  expect(await send([], { records })).toMatchObject({ name: 'BROKER_NOT_AVAILABLE' })
+  expect(written.size).toBe(0)
+  expect(isError(await send([], { records: [dated] }))).toBe(false)
 })
 
 it('derives the same producer id from the same idempotency key', async () => {

@@ -6,7 +6,7 @@
  * batch to its leader. This file bounds the memory of the calls. The records of `Produce` and
  * `ProduceStream` then go on to topic-write.ts.
  */
-import type { Clock, MemoryPool } from '@naru/base'
+import type { MemoryPool } from '@naru/base'
 import type { MetadataImage } from '@naru/metadata'
 import type { Caller } from '../calls/callers.ts'
 import type { Service } from '../calls/service.ts'
@@ -36,11 +36,10 @@ const streamSettings = { batchSize: 1_000_000, bufferMemory: Number.POSITIVE_INF
 
 export function producerService(
   image: MetadataImage,
-  clock: Clock,
-  memory: MemoryPool,
-  limits: StreamLimits,
+  ports: StreamLimits & Pick<WritePorts, 'clock' | 'clusterTime'> & { readonly memory: MemoryPool },
 ): Service<'naru.v1.ProducerService', typeof producerCodecs> {
-  const writers = new StreamQuota(limits, writerBytes)
+  const { clock, clusterTime, memory } = ports
+  const writers = new StreamQuota(ports, writerBytes)
   const recentKeys = new RecentKeys(clock)
   const producersByCaller = new WeakMap<Caller, SharedProducers>()
   const producersOf = (caller: Caller) => {
@@ -51,7 +50,7 @@ export function producerService(
   }
   const portsOf = ({ caller, signal }: CallContext): Omit<WritePorts, 'producers'> => {
     const client = caller.writer.withSignal(signal)
-    return { client, principal: caller.context.principal, recentKeys, image, clock }
+    return { client, principal: caller.context.principal, recentKeys, image, clock, clusterTime }
   }
   return {
     name: 'naru.v1.ProducerService',
@@ -67,9 +66,9 @@ export function producerService(
     duplex: {
       ProduceStream: (stream) =>
         writers.run(stream.caller, (windowBytes) => {
-          const ports = portsOf(stream)
-          const producers = new SharedProducers(ports.client, streamSettings)
-          return produceStream(stream, { ...ports, producers, memory, windowBytes })
+          const writePorts = portsOf(stream)
+          const producers = new SharedProducers(writePorts.client, streamSettings)
+          return produceStream(stream, { ...writePorts, producers, memory, windowBytes })
         }),
       Transact: async (stream) => {
         // A stream is authorized by its first message. Reading that first keeps an unauthorized

@@ -44,6 +44,7 @@ import {
   type Partitioning,
   type RecentKeys,
 } from './idempotency.ts'
+import { type RecordTime, rejectIfUndatable } from './record-time.ts'
 import { findInvalidRecords } from './record-validation.ts'
 import type { SharedProducers } from './shared-producers.ts'
 import { parseWriteOptions, type WriteOptions } from './write-options.ts'
@@ -55,6 +56,7 @@ export interface WritePorts {
   readonly recentKeys: RecentKeys
   readonly image: MetadataImage
   readonly clock: Clock
+  readonly clusterTime: RecordTime
 }
 
 /** The records of a request that go to one partition. */
@@ -86,7 +88,7 @@ export async function prepareWrite(
   request: ProduceRequest,
   ports: WritePorts,
 ): Promise<Result<TopicWrite>> {
-  const invalid = validateRequest(request)
+  const invalid = validateRequest(request) ?? rejectIfUndatable(request.records, ports.clusterTime)
   if (invalid !== undefined) return invalid
   const options = parseWriteOptions(request)
   if (isError(options)) return options

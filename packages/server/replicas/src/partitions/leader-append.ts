@@ -45,7 +45,11 @@ export function appendFromClient(
 ): Result<AppendInfo> {
   const leaderReplica = writableLeader(replica, acks)
   if (isError(leaderReplica)) return leaderReplica
-  if (isError(prepared)) return prepared
+  if (isError(prepared)) {
+    const isUntimely = prepared.code === kafkaErrors.INVALID_TIMESTAMP.code
+    const isInDoubt = isUntimely && replica.deps.clusterTime.appendTimeMs() === undefined
+    return isInDoubt ? clockInDoubt(replica) : prepared
+  }
   // The topic may have become a read-only mirror topic while the batch was being validated.
   const readOnly = rejectIfMirrored(replica)
   if (readOnly !== undefined) return readOnly
@@ -60,10 +64,12 @@ export function appendFromClient(
   if (sequenceCheck.kind !== 'duplicate') {
     const limited = sequenceCheck.isFirst && replica.deps.producerLimit?.checkNewProducer(replica)
     if (limited) return limited
+    const nowMs = replica.config.hasLogAppendTime ? replica.deps.clusterTime.appendTimeMs() : -1
+    if (nowMs === undefined) return clockInDoubt(replica)
     if (!replica.directory.admit(replica.log, prepared.batch.length)) return diskFull(replica)
     const { batch, header } = prepared
     replica.deps.traffic?.onAppend(replica.topic, batch.length, header.recordCount)
-    return write(replica, leaderReplica, batch, replica.deps.clock.now())
+    return write(replica, leaderReplica, batch, nowMs)
   }
   return duplicateOf(sequenceCheck)
 }
@@ -153,6 +159,11 @@ export function writableLeader(replica: LocalReplica, acks: Acks): Result<Leader
 export function diskFull({ directory, log }: LocalReplica): KafkaError {
   const message = `Cannot append to ${log.name}: log directory ${directory.path} is full`
   return kafkaErrors.KAFKA_STORAGE_ERROR.withMessage(message)
+}
+
+function clockInDoubt({ deps, log }: LocalReplica): KafkaError {
+  const message = `Cannot append to ${log.name} until the other brokers have checked the clock of broker ${deps.nodeId}`
+  return kafkaErrors.LEADER_NOT_AVAILABLE.withMessage(message)
 }
 
 /**

@@ -6,7 +6,7 @@
  */
 
 import { runSliced } from '@naru/async'
-import { crashOnAssertion } from '@naru/base'
+import { type ClusterTime, crashOnAssertion } from '@naru/base'
 import type { Log, LogDirectory } from '@naru/log'
 import {
   isError,
@@ -51,6 +51,10 @@ export interface ReplicaDependencies extends ReplicaOwner<LocalReplica> {
   loadBackup?(replica: LocalReplica): Promise<void> | undefined
 }
 
+export interface LocalReplicaDependencies extends ReplicaDependencies {
+  readonly clusterTime: ClusterTime
+}
+
 /** How long a pause waits for pending writes to be acknowledged, which spares them a retry. */
 const drainTimeoutMs = 1_000
 
@@ -61,7 +65,7 @@ export class LocalReplica {
   readonly log: Log
   readonly directory: LogDirectory
   config: TopicConfig
-  readonly deps: ReplicaDependencies
+  readonly deps: LocalReplicaDependencies
   readonly state: PartitionState
   /** The highest offset that a client has tried to fetch after its deletion, or -1. */
   missedOffset = -1n
@@ -84,7 +88,7 @@ export class LocalReplica {
     log: Log
     directory: LogDirectory
     config: TopicConfig
-    deps: ReplicaDependencies
+    deps: LocalReplicaDependencies
     /** The committed prefix of the replica whose log was moved here. */
     committed?: CommittedPrefix | undefined
     active?: ActivePartitions
@@ -325,8 +329,10 @@ export class LocalReplica {
   }
 
   expireProducers(expirationMs: number): Promise<void> {
-    const { clock, slicer } = this.deps
-    return runSliced(this.state.producers.expire(BigInt(clock.now()), BigInt(expirationMs)), slicer)
+    const { clusterTime, slicer } = this.deps
+    const nowMs = clusterTime.expiryTimeMs()
+    if (!Number.isFinite(nowMs)) return Promise.resolve()
+    return runSliced(this.state.producers.expire(BigInt(nowMs), BigInt(expirationMs)), slicer)
   }
 
   /** Called when the topic config changes. */

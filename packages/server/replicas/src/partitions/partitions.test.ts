@@ -1,6 +1,6 @@
 // Tests how a broker manages its local replicas, on a simulated disk.
 import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
+import { SeededRandom, SimulatedClock, SimulatedDisk, trustedTime } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import {
   type BrokerImage,
@@ -109,6 +109,7 @@ class TestEnvironment {
         admission: new AppendAdmission(clock, 5_000),
         slicer,
         streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
+        clusterTime: trustedTime(clock),
         rejections: new Rejections(clock),
         isTrusted: () => this.isTrusted,
         isHeld: () => this.isHeld,

@@ -1,5 +1,5 @@
 /** Validates a producer's batch, and converts it to the form in which the topic stores it. */
-import { DecodeError } from '@naru/base'
+import { type ClusterTime, DecodeError } from '@naru/base'
 import {
   isError,
   isInternalTopic,
@@ -111,14 +111,19 @@ function rulesOf({ config, deps }: LocalReplica, produceVersion: number): Rules 
     maxDecompressedRecordBytes: config.maxDecompressedRecordBytes,
     requiresKeys: config.compaction !== undefined,
     observer: config.schemaValidation && new SchemaIds(config.schemaValidation),
-    timestamps: config.hasLogAppendTime
-      ? undefined
-      : {
-          nowMs: BigInt(deps.clock.now()),
-          beforeMaxMs: config.timestampBeforeMaxMs,
-          afterMaxMs: config.timestampAfterMaxMs,
-        },
+    timestamps: config.hasLogAppendTime ? undefined : timestampRulesOf(config, deps.clusterTime),
   }
+}
+
+/** A timestamp is valid if it is so by any clock that may be right. */
+function timestampRulesOf(config: TopicConfig, clusterTime: ClusterTime): Rules['timestamps'] {
+  const { earliestMs, latestMs } = clusterTime.plausibleTimes()
+  const { timestampBeforeMaxMs, timestampAfterMaxMs: afterMaxMs } = config
+  const beforeMaxMs =
+    earliestMs === latestMs
+      ? timestampBeforeMaxMs
+      : timestampBeforeMaxMs + BigInt(latestMs - earliestMs)
+  return { nowMs: BigInt(latestMs), beforeMaxMs, afterMaxMs }
 }
 
 /** Rejects invalid batches, and corrects the max timestamp in `bytes`. */

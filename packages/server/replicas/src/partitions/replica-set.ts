@@ -32,7 +32,7 @@ import { ActivePartitions } from './active-partitions.ts'
 import { assignmentsOf } from './assignments.ts'
 import type { CommittedPrefix } from './commit-tracker.ts'
 import type { Deletion } from './deletion-confirmations.ts'
-import { LocalReplica, type ReplicaDependencies } from './local-replica.ts'
+import { LocalReplica, type LocalReplicaDependencies } from './local-replica.ts'
 import { LogChanges, type LogLocation } from './log-changes.ts'
 import { ReplicaLoader } from './replica-loader.ts'
 import {
@@ -51,7 +51,7 @@ export interface PartitionsOptions {
   /** The log directories by id. */
   readonly directories: ReadonlyMap<string, LogDirectory>
   readonly logger: Logger
-  readonly deps: ReplicaDependencies
+  readonly deps: LocalReplicaDependencies
   readonly configOf: (topic: string) => TopicConfig
   /**
    * Until this process is registered, the metadata refers to the previous incarnation, which may

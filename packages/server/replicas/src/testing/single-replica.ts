@@ -4,7 +4,7 @@
  */
 
 import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
-import { SeededRandom, type SimulatedClock, SimulatedDisk } from '@naru/fakes'
+import { SeededRandom, type SimulatedClock, SimulatedDisk, trustedTime } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
 import type { ElectionCause } from '@naru/model'
@@ -94,6 +94,7 @@ export async function startReplica(
     admission: new AppendAdmission(clock, 5_000),
     slicer,
     streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
+    clusterTime: trustedTime(clock),
     rejections: new Rejections(clock),
     follow: (replica: FollowerReplica) => {
       follower = replica

@@ -1,6 +1,6 @@
 /** Fixture: a controller, and broker 1 with the simulated log directories `/a` and `/b`. */
 import { MemoryPool, silentLogger, sleep, TimeSlicer } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
+import { SeededRandom, SimulatedClock, SimulatedDisk, trustedTime } from '@naru/fakes'
 import { DiskQueue, DiskReserve, LogDirectory, OpenFiles, retryingFileSystem } from '@naru/log'
 import { type Command, cloneImage, type MetadataImage, replay } from '@naru/metadata'
 import { idOf, TestCluster } from '@naru/metadata/testing'
@@ -285,6 +285,7 @@ export class TwoDisks {
       admission: new AppendAdmission(clock, 5_000),
       slicer,
       streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
+      clusterTime: trustedTime(clock),
       rejections: new Rejections(clock),
       isTrusted: () => true,
       isReassignmentThrottled: () => false,

@@ -2,7 +2,7 @@
 import { type Clock, MemoryPool } from '@naru/base'
 import { type Client, NaruError } from '@naru/client'
 import { createClient } from '@naru/client/internal'
-import type { SeededRandom } from '@naru/fakes'
+import { type SeededRandom, trustedTime } from '@naru/fakes'
 import {
   type PlainProduceRequest,
   type PlainProduceResponse,
@@ -66,6 +66,7 @@ export class Gateway {
       recentKeys: this.#recentKeys,
       image: runtime?.image as MetadataImage,
       clock: process,
+      clusterTime: trustedTime(process),
       memory: this.#memory,
       windowBytes: this.#windowBytes,
     })
