@@ -75,6 +75,56 @@ export function unseenScenarios(createDatabase: () => Promise<TestDatabase>): vo
     expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'r1repeat r1repeat' })
   })
 
+  const rename = "ALTER TYPE mood RENAME VALUE 'a' TO 'b'"
+  it.each([
+    ['a label', 'id', rename, false],
+    ['a label of the key', 'id, mood', rename, false],
+    ['a label of the key, and a restart', 'id, mood', rename, true],
+    ['the row filter', 'id', 'ALTER PUBLICATION p SET TABLE t WHERE (id < 2)', false],
+  ])('corrects a transaction that was open at a change of %s', async (_, key, ddl, restarts) => {
+    await using db = await createDatabase()
+    await db.sql(`CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t (id int, mood mood, PRIMARY KEY (${key}));
+      INSERT INTO t VALUES (1, 'a'); CREATE PUBLICATION p FOR TABLE t`)
+    const source = db.source({ 'publication.name': 'p', 'publication.autocreate.mode': 'disabled' })
+    await readSnapshot(source)
+    const writer = await db.session()
+    await writer("BEGIN; INSERT INTO t VALUES (2, 'a')")
+    await db.sql(ddl)
+    const records: ConnectRecord[] = []
+    const state = () => source.offset({ server: 'cdc', table: 'public.t' }) ?? {}
+    const readUntil = async (isDone: () => unknown) => {
+      while (!isDone()) {
+        records.push(...((await source.next())?.records ?? []))
+        await source.commit()
+      }
+    }
+    await readUntil(() => String(state()['due']).includes('all'))
+    if (restarts) await source.stop()
+    // The source runs only while it is read, so the reload sees this commit before the log does.
+    await writer('COMMIT')
+    await readUntil(() => !state()['due'] && !/doubtful|^\{"oid":0/.test(String(state()['facts'])))
+    const copy = new Map<string, unknown>()
+    for (const record of records) {
+      if (Number(tableVersionOf(record.headers)?.version) < Number(state()['replaced'])) continue
+      copy.set(JSON.stringify(record.key.value), eventOf(record)?.after)
+    }
+    const published = `SELECT * FROM t ${ddl === rename ? '' : 'WHERE id < 2'} ORDER BY id`
+    expect(new Set(copy.values())).toEqual(new Set(await db.sql(published)))
+  })
+
+  it('follows a label that is renamed before the source has seen its table', async () => {
+    await using db = await createDatabase()
+    await db.sql(
+      `CREATE TYPE mood AS ENUM ('a'); ${create('other', 1)}; CREATE PUBLICATION p FOR ALL TABLES`,
+    )
+    const source = db.source({ 'publication.name': 'p', 'publication.autocreate.mode': 'disabled' })
+    await readSnapshot(source)
+    await source.stop()
+    await db.sql("CREATE TABLE t (id int PRIMARY KEY, mood mood); INSERT INTO t VALUES (1, 'a')")
+    await db.sql(rename)
+    expect(await readReloads(source, ['t'])).toEqual({ 'public.t': 'c1 r1repeat r1repeat' })
+  })
+
   it.each(['false', 'true'])(
     'marks only the rows of an attached partition as new (via the root: %s)',
     async (viaRoot) => {

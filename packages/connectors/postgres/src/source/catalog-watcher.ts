@@ -25,6 +25,7 @@ import { Catalog, type Description } from './catalog.ts'
 import { lsnOf } from './lsn.ts'
 import type { Relation } from './pgoutput.ts'
 import { updatePublication } from './publication.ts'
+import { afterChange, relabeledAfter, withRedefinitions } from './redefinitions.ts'
 import type { SourceContext } from './source-config.ts'
 import {
   attachedParts,
@@ -107,13 +108,21 @@ export class CatalogWatcher {
   }
 
   /** The facts to store with a table's first event, or undefined if it already has stored facts. */
-  async firstFacts({ name, laterColumns }: Description): Promise<TableFacts | undefined> {
+  async firstFacts(
+    { name, laterColumns }: Description,
+    xid: number,
+  ): Promise<TableFacts | undefined> {
     const table = qualifiedName(name)
     if (this.#log.versions.factsOf(table)) return undefined
     this.#names.set(name.oid, table)
     this.#digest = undefined
-    const facts = (await this.#readFacts([name.oid])).get(name.oid)
+    let facts = (await this.#readFacts([name.oid])).get(name.oid)
     if (facts === undefined) return { oid: name.oid, columns: [], columnCount: 0, parts: [] }
+    const relabeled = relabeledAfter(facts, xid)
+    if (relabeled.length > 0) {
+      const lsn = String(await readWatermark(this.#client))
+      facts = { ...facts, redefinitions: relabeled.map((column) => ({ lsn, column })) }
+    }
     if ((await this.#findLateArrivals([[table, facts]])).size > 0)
       return { ...facts, hasEarlierRows: true }
     // These facts are newer than the event, and there are no earlier ones to compare with. A
@@ -160,17 +169,25 @@ export class CatalogWatcher {
     if (await hasLostKey(this.#client, facts)) this.#amend(table, (it) => ({ ...it, oid: 0 }))
   }
 
+  /** Call this before the event of each change, which was written at `lsn`. */
+  onRow({ table: { name } }: Description, lsn: bigint): void {
+    if (this.#amend(name, (facts) => afterChange(facts, lsn)))
+      this.#log.versions.unchecked.add(name)
+  }
+
   onTruncate(name: string, xid: number): void {
     this.#truncatedBy.set(name, xid)
     this.#amend(name, (facts) => ({ ...facts, truncatedBy: xid }))
   }
 
-  #amend(name: string, amend: (facts: TableFacts) => TableFacts): void {
+  /** Returns whether the facts have changed. */
+  #amend(name: string, amend: (facts: TableFacts) => TableFacts): boolean {
     const facts = this.#log.versions.factsOf<TableFacts>(name)
     const amended = facts && amend(facts)
-    if (amended === facts) return
+    if (amended === facts) return false
     this.#log.versions.update(name, { facts: amended })
     this.#digest = undefined
+    return true
   }
 
   async #read(digest: string): Promise<void> {
@@ -194,7 +211,8 @@ export class CatalogWatcher {
       if (late.has(reading.facts.oid)) {
         versions.update(name, { facts: { ...reading.facts, hasEarlierRows: true } })
       }
-      const isSame = isDeepStrictEqual(reading.facts, versions.factsOf(name))
+      const { redefinitions, ...stored } = versions.factsOf<TableFacts>(name) ?? {}
+      const isSame = isDeepStrictEqual(reading.facts, stored)
       if (!isSame || versions.unchecked.has(name) || this.#arrived.has(name)) {
         tables.set(name, reading)
       }
@@ -229,7 +247,8 @@ export class CatalogWatcher {
         continue
       }
       const change = await this.#compare(name, reading)
-      versions.update(name, { ...change, shape: shapes.get(name), facts: reading.facts })
+      const facts = withRedefinitions(versions.factsOf<TableFacts>(name), reading.facts, lsn)
+      versions.update(name, { ...change, shape: shapes.get(name), facts })
       if (change.rows === 'added') await this.#reportUnreadRows(name, reading.facts)
       this.#names.set(reading.facts.oid, name)
       this.#arrived.delete(name)

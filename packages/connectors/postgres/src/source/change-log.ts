@@ -112,6 +112,8 @@ export class ChangeReader {
             cursor.admit()
             continue
           }
+          this.#watcher.onRow(description, message.lsn)
+          if (versions.needsCommit) yield flush()
           const change = decodeRows(message, description.isInIdentity, this.#stream.decodeText)
           const wanted = this.#wantedRows(description, message, change)
           if (wanted !== undefined && !this.#reselected?.messages.has(message)) {
@@ -206,7 +208,10 @@ export class ChangeReader {
     const logged = this.#isExpired(stale) ? await this.#describe(stale.relation, stale.part) : stale
     const { relation, description, part } = logged
     if (description !== undefined) {
-      this.#log.versions.adopt(description.table, await this.#watcher.firstFacts(description))
+      this.#log.versions.adopt(
+        description.table,
+        await this.#watcher.firstFacts(description, this.#xid),
+      )
       await this.#watcher.checkKey(relation, description)
     }
     this.#watcher.onChange(relation, description, part)

@@ -53,6 +53,15 @@ export interface TableFacts {
   readonly hasEarlierRows?: boolean
   /** The transaction whose truncation the log has shown since these facts were read. */
   readonly truncatedBy?: number
+  /** The last one of each column, and of the publication. See redefinitions.ts. */
+  readonly redefinitions?: readonly Redefinition[]
+}
+
+export interface Redefinition {
+  /** In decimal. The DDL had been committed by then. */
+  readonly lsn: string
+  /** The column with a renamed label. Absent for a change of the publication. */
+  readonly column?: string
 }
 
 /** Changes with any DDL on a permanent table, an enum, a publication or a role's members. */
@@ -173,14 +182,21 @@ export function movedParts(before: TableFacts, after: TableFacts): PartFacts[] {
   return after.parts.filter(({ oid, file }) => file !== (files.get(oid) ?? file))
 }
 
+export function isRepublished(before: TableFacts, after: TableFacts): boolean {
+  return String(before.memberships) !== String(after.memberships)
+}
+
+export function hasLostLabel(before: ColumnFacts, after: ColumnFacts): boolean {
+  return before.labels?.some((label) => !after.labels?.includes(label)) ?? false
+}
+
 /** Returns what may have happened to the rows, however many statements lie between the facts. */
 export function compareFacts(
   before: TableFacts,
   after: TableFacts,
   { hidesTruncations, truncatedBy, emptyParts }: LoggedChanges,
 ): TableChange {
-  const isRepublished = String(before.memberships) !== String(after.memberships)
-  if (before.oid !== after.oid || isRepublished) return { rows: 'replaced' }
+  if (before.oid !== after.oid || isRepublished(before, after)) return { rows: 'replaced' }
   const parts = new Map(after.parts.map((part) => [part.oid, part]))
   const moved = movedParts(before, after)
   const isRewritten = (column: ColumnFacts) => {
@@ -195,7 +211,7 @@ export function compareFacts(
       old.number !== column.number ||
       (old.type !== column.type && !isText) ||
       (old.revision !== column.revision && moved.length > 0) ||
-      old.labels?.some((label) => !column.labels?.includes(label))
+      hasLostLabel(old, column)
     )
   }
   const rewritten = [
