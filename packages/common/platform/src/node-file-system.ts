@@ -181,7 +181,9 @@ export const nodeFileSystem: FileSystem = {
 
   async diskSpace(path) {
     const stats = await operate<fs.StatsFs>('stat', path, (done) => fs.statfs(path, done))
-    return { totalBytes: stats.blocks * stats.bsize, usableBytes: stats.bavail * stats.bsize }
+    // POSIX counts blocks in units of `frsize`. `bsize` is the preferred size of a transfer, which
+    // on virtiofs, as in Docker Desktop's bind mounts, is 256 times as large.
+    return { totalBytes: stats.blocks * stats.frsize, usableBytes: stats.bavail * stats.frsize }
   },
 }
 
