@@ -6,7 +6,7 @@ import { defaultBootstrap } from '@naru/model'
 import { context, propagation, SpanKind, SpanStatusCode } from '@opentelemetry/api'
 import * as fc from 'fast-check'
 import * as v from 'valibot'
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { programOf, scratchDirectory } from '../docs/programs.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { uniqueName } from '../support/naru-and-kafka.ts'
@@ -123,7 +123,6 @@ it.each(['kafka', 'grpc'] as const)(
       'messaging.destination.name': topic,
       'messaging.destination.partition.id': '0',
       'messaging.kafka.offset': 0,
-      'messaging.kafka.message.key': 'ada',
       'messaging.kafka.message.tombstone': true,
       'server.address': '127.0.0.1',
       'server.port': Number(address.split(':')[1]),
@@ -136,6 +135,22 @@ it.each(['kafka', 'grpc'] as const)(
     ])
   },
 )
+
+it.each([
+  [undefined, undefined],
+  ['false', undefined],
+  ['true', 'ada'],
+])('with the capture of keys set to %s, spans have the key %s', async (setting, key) => {
+  vi.stubEnv('OTEL_INSTRUMENTATION_NARU_CAPTURE_KEYS', setting)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  await using spans = new RecordedSpans()
+  await using own = await connect(broker.bootstrap)
+  await own.producer().send({ topic, key: 'ada', value: 'tea' })
+  const { options, stop } = subscription()
+  await own.consumer({ groupId: topic }).process(topic, stop, options)
+  for (const name of [`send ${topic}`, `process ${topic}`])
+    expect(spans.single(name).attributes['messaging.kafka.message.key']).toBe(key)
+})
 
 it('shares a span among the records of a topic, and keeps others in their own traces', async () => {
   await using spans = new RecordedSpans()

@@ -12,3 +12,4 @@ export { dateOf, exitClock, foregroundClock, systemClock } from './system-clock.
 export { systemCryptography } from './system-cryptography.ts'
 export { systemRandom } from './system-random.ts'
 export { TcpSocket, tcpTransport } from './tcp-transport.ts'
+export { capturesTraceKeys } from './trace-keys.ts'

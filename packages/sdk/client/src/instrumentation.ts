@@ -1,4 +1,5 @@
 import type { Address, Logger } from '@naru/base'
+import { capturesTraceKeys } from '@naru/platform'
 import { stderrLog } from './error-log.ts'
 import { NaruError } from './errors.ts'
 import type { TopicPartition } from './partition-views.ts'
@@ -131,11 +132,12 @@ export function createTracing(
   [server]: readonly Address[],
 ): Tracing | undefined {
   if (tracing === false) return undefined
-  return new Tracing({
+  const attributes = {
     'messaging.client.id': clientId,
     'server.address': server?.host,
     'server.port': server?.port,
-  })
+  }
+  return new Tracing(attributes, capturesTraceKeys())
 }
 
 const hookOrigin = { task: 'handler', groupId: undefined } as const

@@ -1,5 +1,5 @@
 import type { Span } from './opentelemetry.ts'
-import { recordAttributes, type TracedRecord, type Tracer } from './tracer.ts'
+import type { TracedRecord, Tracer } from './tracer.ts'
 
 export interface SendOptions<T> {
   /** Whether the call takes several records. */
@@ -41,7 +41,7 @@ export async function traceSend<R extends TracedRecord, T>(
       attributes: {
         'messaging.operation.type': 'send',
         'messaging.batch.message_count': isShared ? members.length : undefined,
-        ...recordAttributes(
+        ...tracer.attributesOf(
           isShared ? { partition: isOnePartition ? record.partition : undefined } : record,
         ),
       },
@@ -56,7 +56,7 @@ export async function traceSend<R extends TracedRecord, T>(
         span ? { ...record, headers: span.inject(record.headers) } : record,
       ),
     )
-    const position = positionOf && recordAttributes(positionOf(result))
+    const position = positionOf && tracer.attributesOf(positionOf(result))
     for (const span of spans) span.end(position)
     return result
   } catch (error) {

@@ -34,16 +34,18 @@ const iterated = new WeakMap<object, Span>()
 /** The tracing of one client, producer or consumer. */
 export class Tracing {
   readonly #attributes: Attributes
+  readonly #capturesKeys: boolean
 
   /** @param attributes Set on every span. */
-  constructor(attributes: Attributes) {
+  constructor(attributes: Attributes, capturesKeys: boolean) {
+    this.#capturesKeys = capturesKeys
     this.#attributes = attributes
   }
 
   /** Undefined while no SDK is registered. Read it once per call or batch, and do not keep it. */
   get tracer(): Tracer | undefined {
     const contexts = registeredContexts()
-    return contexts && new Tracer(contexts, this.#attributes)
+    return contexts && new Tracer(contexts, this.#attributes, this.#capturesKeys)
   }
 
   /** Undefined if the consumer's options disable tracing. */
@@ -52,7 +54,10 @@ export class Tracing {
     readonly tracing?: boolean | undefined
   }): Tracing | undefined {
     if (options.tracing === false) return undefined
-    return new Tracing({ ...this.#attributes, 'messaging.consumer.group.name': options.groupId })
+    return new Tracing(
+      { ...this.#attributes, 'messaging.consumer.group.name': options.groupId },
+      this.#capturesKeys,
+    )
   }
 
   /** Returns a handler that runs in the `process` span of its first argument. */
@@ -66,10 +71,21 @@ export class Tracing {
 export class Tracer {
   readonly contexts: Contexts
   readonly #attributes: Attributes
+  readonly #capturesKeys: boolean
 
-  constructor(contexts: Contexts, attributes: Attributes) {
+  constructor(contexts: Contexts, attributes: Attributes, capturesKeys: boolean) {
     this.contexts = contexts
     this.#attributes = attributes
+    this.#capturesKeys = capturesKeys
+  }
+
+  attributesOf({ partition, offset, key, value }: Partial<TracedRecord>): Attributes {
+    return {
+      'messaging.destination.partition.id': partition === undefined ? undefined : String(partition),
+      'messaging.kafka.offset': offset === undefined ? undefined : Number(offset),
+      'messaging.kafka.message.key': this.#capturesKeys ? keyText(key) : undefined,
+      'messaging.kafka.message.tombstone': value === null ? true : undefined,
+    }
   }
 
   /** Starts the span `<operation> <topic>`. Without a topic, the span is named `<operation>`. */
@@ -95,7 +111,7 @@ export class Tracer {
    * active context is ignored: it is that of a loop, which outlives many unrelated records.
    */
   startProcess(record: TracedRecord, parent = this.contexts.root.extract(record.headers)): Span {
-    const attributes = { 'messaging.operation.type': 'process', ...recordAttributes(record) }
+    const attributes = { 'messaging.operation.type': 'process', ...this.attributesOf(record) }
     return this.startSpan('process', record.topic, parent, {
       kind: 'CONSUMER',
       attributes,
@@ -182,16 +198,6 @@ export async function runInSpan<T>(
     throw error
   } finally {
     if (ends) span.end()
-  }
-}
-
-export function recordAttributes(record: Partial<TracedRecord>): Attributes {
-  const { partition, offset, key, value } = record
-  return {
-    'messaging.destination.partition.id': partition === undefined ? undefined : String(partition),
-    'messaging.kafka.offset': offset === undefined ? undefined : Number(offset),
-    'messaging.kafka.message.key': keyText(key),
-    'messaging.kafka.message.tombstone': value === null ? true : undefined,
   }
 }
 
