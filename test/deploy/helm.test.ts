@@ -126,14 +126,20 @@ it.for([
   ],
   ['quorum=controllers', 'quorum=controllers requires controllers.replicas'],
   ['controllers.replicas=1,controllers.config.listeners=x', 'controllers.config must not set'],
-  ['networkPolicy.monitoring[0].ipBlock.cidr=10.0.0.0/8', 'requires networkPolicy.clients'],
+  ['monitoring.enabled=true', 'requires networkPolicy.monitoring to admit Prometheus'],
   ['external.type=NodePort,tls.secretName=t', 'or external.allowInsecure=true'],
   [`${insecure}=NodePort,broker.shards=2`, 'requires external.firstNodePort'],
   [`${insecure}=NodePort,external.sourceRanges[0]=10.0.0.0/8`, 'sourceRanges does not apply'],
   [`${insecure}=LoadBalancer,external.host=a.example`, 'external.host must contain {id}'],
   ['broker.serviceAccount.annotations.a=b', 'requires serviceAccount.create'],
-  ['auth.usersSecret=u,tls.secretName=t,monitoring.enabled=true', 'monitoring.credentialsSecret'],
-  ['monitoring.enabled=true,monitoring.disabledAlerts[0]=Typo', 'must name alerts'],
+  [
+    'auth.usersSecret=u,tls.secretName=t,monitoring.enabled=true,networkPolicy.enabled=false',
+    'monitoring.credentialsSecret',
+  ],
+  [
+    'monitoring.enabled=true,monitoring.disabledAlerts[0]=Typo,networkPolicy.enabled=false',
+    'must name alerts',
+  ],
 ] as const)('rejects %s', async ([values, message]) => {
   const args = ['template', chart, '--set', `image.repository=naru,${values}`]
   await expect(kubernetes.helm(args)).rejects.toThrow(message)
@@ -181,7 +187,7 @@ it("lets a service accept its names in the cluster, and the user's", async () =>
   )
 })
 
-it('admits only brokers to the internal ports, and only the listed peers to the others', async () => {
+it('admits only brokers to the internal ports, and its namespace or the listed peers to the others', async () => {
   const [apps, monitoring] = ['apps', 'monitoring'].map((team) => ({
     namespaceSelector: { matchLabels: { team } },
   }))
@@ -202,15 +208,19 @@ it('admits only brokers to the internal ports, and only the listed peers to the 
   }
   const brokers = [pods('broker'), pods('recovery')]
   const internal = { 'naru:internal': brokers, 'naru:forwarding': brokers, 'naru:9692': brokers }
+  const namespace = [pods(), { podSelector: {} }]
   await using open = await install('open', {})
   expect(await peersByPort('open')).toEqual({
     ...internal,
-    'naru:kafka': 'everyone',
-    'naru:grpc': 'everyone',
-    'naru:http': 'everyone',
+    'naru:kafka': namespace,
+    'naru:grpc': namespace,
+    'naru:http': namespace,
+    'naru-services:http': namespace,
   })
   const ports = open.pod('naru-0').spec.containers[0].ports.map(({ name }) => `naru:${name}`)
-  expect(Object.keys(await peersByPort('open')).sort()).toEqual([...ports, 'naru:9692'].sort())
+  expect(Object.keys(await peersByPort('open')).sort()).toEqual(
+    [...ports, 'naru:9692', 'naru-services:http'].sort(),
+  )
   await using _ = await install('closed', { networkPolicy, broker: { shards: 2 } })
   expect(await peersByPort('closed')).toEqual({
     ...internal,
@@ -287,6 +297,7 @@ it('installs monitors, and rules that select only the jobs of their release', as
   const labels = { release: 'stack' }
   await using _ = await install('watched', {
     monitoring: { enabled: true, labels, credentialsSecret: 'p', disabledAlerts: ['NaruDiskLow'] },
+    networkPolicy: { monitoring: [{ namespaceSelector: {} }] },
     tls: { secretName: 'tls' },
     services: { rest: { enabled: true } },
   })

@@ -131,9 +131,9 @@ networkPolicy:
   # Only brokers may connect to the ports that brokers use among themselves.
   enabled: true
   # Who else may connect to the brokers and services, as the `from` of a NetworkPolicy rule.
-  # Default: everyone.
+  # Default: the pods of the release's namespace. For all namespaces: [{ namespaceSelector: {} }]
   clients: []
-  # Who may also connect to the HTTP ports, if `clients` is set.
+  # Who may also connect to the HTTP ports. monitoring.enabled requires this or `clients`.
   monitoring: []
 
 # Each service can override these.

@@ -2,11 +2,11 @@
 {{- if ($policy).enabled }}
 {{- $name := include "naru.name" . }}
 {{- $release := dict "podSelector" (dict "matchLabels" (omit (include "naru.selector" (list . "") | fromYaml) "app.kubernetes.io/component")) }}
-{{- /* A rule without peers admits everyone. */}}
-{{- $clients := $policy.clients | empty | ternary list (concat (list $release) $policy.clients) }}
-{{- $scrapers := $policy.clients | empty | ternary list (concat $clients $policy.monitoring) }}
-{{- if and $policy.monitoring (not $policy.clients) }}
-{{- fail "networkPolicy.monitoring requires networkPolicy.clients" }}
+{{- /* An empty podSelector selects all pods of the policy's namespace. */}}
+{{- $clients := concat (list $release) ($policy.clients | default (list (dict "podSelector" dict))) }}
+{{- $scrapers := concat $clients ($policy.monitoring | default list) }}
+{{- if and (.Values.monitoring).enabled (not (or $policy.monitoring $policy.clients)) }}
+{{- fail "monitoring.enabled requires networkPolicy.monitoring to admit Prometheus, as in [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]" }}
 {{- end }}
 {{- $hasControllers := (.Values.controllers).replicas }}
 {{- $nodes := list }}
@@ -49,7 +49,6 @@ spec:
     {{- end }}
     - ports: [{ port: http }]
       from: {{ toJson $scrapers }}
-{{- if $policy.clients }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -63,5 +62,4 @@ spec:
   ingress:
     - ports: [{ port: http }]
       from: {{ toJson $scrapers }}
-{{- end }}
 {{- end }}
