@@ -41,7 +41,7 @@ export const internalKeys = [
     default: '',
     isInternal: true,
     documentation:
-      'For container images. If `log.dirs` is empty, it becomes the last of these directories that holds data, else `log.dir` if that is set, else the first on a mounted volume, else the last. A broker does not start if it would leave a volume at any but the last unused.',
+      'For container images. If `log.dirs` is empty, it becomes the last of these directories that holds data, else `log.dir` if that is set, else the first on a mounted volume, else the last. A broker does not start if it would leave a volume at any but the last unused. An empty volume whose path names the data of a broker counts as one more, before the last.',
   },
   {
     name: 'naru.journal.file.bytes',

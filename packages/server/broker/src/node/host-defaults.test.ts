@@ -57,6 +57,57 @@ it('rejects a volume at a candidate unless a directory of the broker is on it', 
   await expect(check('log.dirs=/a/data', '/a', '/b')).rejects.toThrow('volume at /b')
 })
 
+/** Returns the path of a new directory below a temporary one. */
+function makeVolume(path: string, ...files: string[]): string {
+  const root = mkdtempSync(`${tmpdir()}/volumes-`)
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  mkdirSync(`${root}${path}/lost+found`, { recursive: true })
+  for (const file of files) writeFileSync(`${root}${path}/${file}`, '')
+  return root + path
+}
+
+async function checkVolume(volume: string, text: string): Promise<void> {
+  const settings = parseProperties(text, 'test')
+  rejectUnusedVolumes(await resolveHostConfig(settings), ['/', volume])
+}
+
+const own = '/naru-no-such-data'
+const image = `naru.log.dir.candidates=${own}\nlog.dirs=/elsewhere`
+
+it.each([
+  '/mnt/kafka',
+  '/kafka-data',
+  '/data/kafka1',
+  '/opt/kafka/data',
+  '/var/kafka-logs',
+  '/var/lib/kafka/data-2',
+  '/var/lib/kraft-combined-logs',
+  '/srv/redpanda/data',
+  '/var/lib/naru',
+])('uses or rejects an empty volume at %s', async (path) => {
+  const volume = makeVolume(path)
+  expect(selectLogDir([own], [own, volume])).toBe(volume)
+  await expect(checkVolume(volume, image)).rejects.toThrow(`on the volume at ${volume}, got`)
+  await checkVolume(volume, `${image}\nlog.dirs=${volume}/1`)
+  await checkVolume(volume, `${image}\nnaru.remote.storage.url=file://${volume}`)
+  // Outside an image, a host's other disks are none of the broker's business.
+  await checkVolume(volume, 'log.dirs=/elsewhere')
+  writeFileSync(`${volume}/meta.properties`, '')
+  expect(selectLogDir([own], [own, volume])).toBe(volume)
+})
+
+it.each([
+  ['/opt/kafka/logs'],
+  ['/opt/kafka/secrets'],
+  ['/var/lib/zookeeper/data'],
+  ['/tmp/kafka-connect'],
+  ['/mnt/kafka', 'create-topics.sh'],
+])('ignores a volume at %s, which is for something else', async (path, ...files) => {
+  const volume = makeVolume(path, ...files)
+  expect(selectLogDir([own], [own, volume])).toBe(own)
+  await checkVolume(volume, image)
+})
+
 it("does not advise moving data to a volume that holds another broker's", async () => {
   const volume = mkdtempSync(`${tmpdir()}/naru-volumes-`)
   onTestFinished(() => rmSync(volume, { recursive: true }))

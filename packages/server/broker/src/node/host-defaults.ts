@@ -1,6 +1,6 @@
 /** Configuration defaults that depend on the machine or container. */
 import { lookup, lookupService } from 'node:dns/promises'
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ConfigError } from '@naru/model'
 import type { BrokerConfig } from '../config/config.ts'
@@ -48,15 +48,45 @@ const scratchMounts = ['/', '/tmp']
 const nestedData = '{*,*/*}/{meta.properties,recovery-point-offset-checkpoint}'
 
 /**
+ * The end of a path that names a broker's data: /mnt/kafka, /opt/kafka/data, /var/kafka-logs-1.
+ * In /opt/kafka/logs, Kafka keeps its own log messages.
+ */
+const dataName =
+  /\/(kafka|kraft|redpanda|naru)([-_.]?(\d+|data|logs?|combined|broker|controller|storage))*(\/data[-_]?\d*)?$/i
+/** Directories of configs, sockets and log messages are often named after their program too. */
+const otherTrees = ['/etc', '/run', '/var/run', '/var/log', '/proc', '/sys', '/dev']
+
+/** The volumes whose paths name a broker's data, and that are empty or hold such data. */
+function namedVolumes(mountPoints: readonly string[]): string[] {
+  return mountPoints
+    .filter((point) => dataName.test(point) && !otherTrees.some((tree) => isWithin(point, tree)))
+    .filter((point) => isEmpty(point) || existsSync(`${point}/meta.properties`))
+    .sort()
+}
+
+/** False for a mounted file, and for a directory that may not be read. */
+function isEmpty(directory: string): boolean {
+  try {
+    return readdirSync(directory).every((name) => name === 'lost+found' || name.startsWith('.'))
+  } catch {
+    return false
+  }
+}
+
+/**
  * Resolves `naru.log.dir.candidates`. Existing data wins over an empty volume, so that mounting a
- * volume never hides records. That includes Kafka's data, which the startup then rejects.
+ * volume never hides records. That includes Kafka's data, which the startup then rejects. A volume
+ * at any other path that names a broker's data counts as a further candidate, before the last.
  */
 export function selectLogDir(
-  candidates: readonly string[],
+  listed: readonly string[],
   mountPoints: readonly string[] = readMountPoints(),
 ): string {
-  const used = candidates.findLast((path) => existsSync(`${path}/meta.properties`))
+  const hasData = (path: string) => existsSync(`${path}/meta.properties`)
+  const named = namedVolumes(mountPoints)
+  const used = listed.findLast(hasData) ?? named.find(hasData)
   if (used !== undefined) return used
+  const candidates = listed.toSpliced(-1, 0, ...named)
   for (const path of candidates) {
     const volume = volumeOf(path, mountPoints)
     if (volume === undefined) continue
@@ -70,9 +100,9 @@ export function selectLogDir(
 }
 
 /**
- * Rejects a volume at another broker's data path that would receive no data. Whoever mounts it
- * expects the records to outlive the container. The last candidate is exempt, because the images
- * always have a volume there.
+ * Rejects a volume that would receive no data, if it is at a candidate, or is empty and named after
+ * a broker's data. Whoever mounts it expects the records to outlive the container. The last
+ * candidate is exempt, because the images always have a volume there.
  *
  * @throws ConfigError
  */
@@ -81,7 +111,11 @@ export function rejectUnusedVolumes(
   mountPoints: readonly string[] = readMountPoints(),
 ): void {
   const { logDirs, metadataDir } = config
-  for (const path of config.get('naru.log.dir.candidates').slice(0, -1)) {
+  const listed = config.get('naru.log.dir.candidates')
+  if (listed.length === 0) return
+  const store = config.get('naru.remote.storage.url').replace(/^file:\/\//, '')
+  const named = namedVolumes(mountPoints).filter((it) => isEmpty(it) && !isWithin(store, it))
+  for (const path of [...listed.slice(0, -1), ...named]) {
     const volume = volumeOf(path, mountPoints)
     if (volume === undefined) continue
     if ([...logDirs, metadataDir].some((directory) => isWithin(directory, volume))) continue
