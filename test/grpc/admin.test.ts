@@ -322,6 +322,24 @@ describe('TopicService', () => {
     await topics.call('DeleteTopic', { name })
   })
 
+  it('deletes the jobs of a queue only with force', async () => {
+    const name = 'jobs'
+    await kafka.admin.createTopic(name, { partitions: 1 })
+    await kafka.admin.configs.alter({ kind: 'group', name }, { 'naru.share.defaults': 'queue' })
+    await kafka.admin.queues.seek(name, { to: 'earliest', topics: [{ topic: name }] })
+    await using producer = kafka.producer()
+    await producer.send({ topic: name, value: 'job' })
+    const request = { name, partitions: [{ partition: 0, beforeOffset: -1 }] }
+    await expect(topics.call('TrimTopic', request)).rejects.toMatchObject({
+      details: expect.stringContaining('has unfinished jobs'),
+    })
+    expect(await topics.call('TrimTopic', { ...request, force: true })).toMatchObject({
+      partitions: [{ logStartOffset: '1' }],
+    })
+    await kafka.admin.queues.delete(name)
+    await kafka.admin.deleteTopic(name)
+  })
+
   it('deletes the oldest records, then the topic', async () => {
     const request = { name: 'orders', partitions: [{ partition: 0, beforeOffset: 2 }] }
     const trimmed = { partitions: [{ partition: 0, logStartOffset: '2' }] }

@@ -108,21 +108,17 @@ describeOnNaruAndKafka((broker) => {
     await expect.poll(topics, poll).toEqual(new Set([kept]))
   })
 
-  it('delete-records deletes unfinished jobs only with --force', async () => {
+  it('the records of a share group that is no queue can be previewed and deleted', async () => {
     const { client } = broker
     const { topic, group } = await backlog(client)
-    const { topic: other } = await backlog(client)
-    await client.admin.queues.seek(group, { to: 0n, topics: [{ topic: other }] })
-    await client.admin.queues.seek(group, { to: 2n, topics: [{ topic }] })
-    const remove = ['topic', 'delete-records', topic, '--yes', '--before']
-    const { code, stderr } = await run(...remove, '3')
-    expect(stderr).toContain(`queue ${group} has unfinished jobs from offset 2 of ${topic}:0 on`)
-    expect(code).toBe(2)
+    await client.admin.queues.seek(group, { to: 0n, topics: [{ topic }] })
+    const remove = ['topic', 'delete-records', topic, '--yes', '--before', '3']
+    await json(...remove, '--dry-run')
     expect(await recordsOf(client, topic)).toHaveLength(5)
-    await json(...remove, '2')
-    expect(await recordsOf(client, topic)).toHaveLength(3)
-    await json(...remove, '3', '--force')
+    await json(...remove)
     expect(await recordsOf(client, topic)).toHaveLength(2)
+    await json('topic', 'delete-records', topic, '--yes', '--all', '--force')
+    expect(await recordsOf(client, topic)).toHaveLength(0)
   })
 
   it('queue operations leave a consumer group alone', async () => {

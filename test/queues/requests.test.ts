@@ -196,7 +196,7 @@ it('delayed jobs are counted apart from the depth, whether or not a fetch has re
   await expect.poll(describe, poll).toMatchObject(counts(10_005n, 12_001n, false))
   expect((await run('list')).stdout).toMatch(/ 10,?005 +12001\+ /)
 
-  await client.admin.deleteRecords(topic, new Map([[0, 22_000n]]))
+  await client.admin.deleteRecords(topic, new Map([[0, 22_000n]]), { force: true })
   await expect.poll(describe, poll).toMatchObject(counts(0n, 6n))
 })
 

@@ -82,13 +82,44 @@ it('keeps the jobs of a topic that is created after the last worker has stopped'
 
 it('counts the jobs that are deleted unfinished, although no worker has ever run', async () => {
   const { jobs, admin, topic, groupId, ...test } = await abandoned()
-  await admin.deleteRecords(topic, new Map([[0, 2n]]))
+  await admin.deleteRecords(topic, new Map([[0, 2n]]), { force: true })
   await poll(test.partitions).toMatchObject([{ lag: 3n, deleted: 2n }])
   await admin.alterTopicConfigs(topic, { 'retention.bytes': '0' })
   await poll(test.partitions).toMatchObject([{ lag: 0n, deleted: 5n }])
   expect((await run('queue', 'describe', groupId)).stdout).toContain('5 deleted unfinished')
   await test.seek()
   expect(await test.partitions()).toMatchObject([{ deleted: 0n }])
+})
+
+it('deletes unfinished jobs only if the deletion of records is forced', async () => {
+  const { jobs, admin, topic, groupId, seek } = await setUp({ 'naru.share.defaults': 'queue' })
+  await admin.alterTopicConfigs(topic, { 'retention.ms': '-1' })
+  await seek()
+  await jobs.send(numbered(5))
+  await admin.queues.seek(groupId, { to: 2n, topics: [{ topic }] })
+  const start = async () => (await jobs.client.offsets(topic, 'earliest')).get(0)
+  const reason = `queue ${groupId} has unfinished jobs from offset 2 of ${topic}:0 on`
+  const refusal = { kafka: { name: 'POLICY_VIOLATION' }, message: expect.stringContaining(reason) }
+  for (const offset of [3n, -1n]) {
+    for (const validateOnly of [true, false]) {
+      const deletion = admin.deleteRecords(topic, new Map([[0, offset]]), { validateOnly })
+      await expect(deletion).rejects.toMatchObject(refusal)
+    }
+  }
+  const remove = ['topic', 'delete-records', topic, '--before']
+  for (const flag of ['--dry-run', '--yes']) {
+    const stderr = expect.stringMatching(new RegExp(`${reason}.*--force`, 's'))
+    expect(await run(...remove, '3', flag)).toMatchObject({ code: 2, stderr })
+  }
+  await admin.planRecordDeletion(topic, { before: 2n })
+  expect(await start()).toBe(0n)
+  await admin.deleteRecords(topic, new Map([[0, 2n]]))
+  expect(await run(...remove, '3', '--yes', '--force')).toMatchObject({ code: 0 })
+  expect(await start()).toBe(3n)
+  // The queue's stored position is now below the start of the log.
+  await expect(admin.deleteRecords(topic, new Map([[0, 4n]]))).rejects.toThrow('from offset 3')
+  await admin.queues.seek(groupId, { to: 'latest', topics: [{ topic }] })
+  expect(await admin.deleteRecords(topic, new Map([[0, -1n]]))).toEqual(new Map([[0, 5n]]))
 })
 
 it.each(['queue', 'offsets'])('deleting the %s frees the topic', async (subject) => {

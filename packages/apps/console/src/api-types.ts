@@ -192,6 +192,8 @@ export interface Topic {
 /** The offsets from `start` up to `before` will be deleted. */
 export interface RecordDeletion {
   readonly topicId: string
+  /** Whether that includes the jobs that a queue has not finished. */
+  readonly force?: boolean | undefined
   readonly partitions: readonly {
     readonly partition: number
     /** Absent while the leader cannot reach the object store. */

@@ -66,7 +66,7 @@ export function withChangeAudit(
     ...route,
     async handle(request, context) {
       const response = await route.handle(request, context)
-      if ((request as { validateOnly?: boolean }).validateOnly) return response
+      if (isDryRun(name, request)) return response
       const codes = errorCodesOf(response)
       const operation = {
         api: route.api.name,
@@ -79,6 +79,12 @@ export function withChangeAudit(
       return response
     },
   }
+}
+
+function isDryRun(name: ApiName, request: unknown): boolean | undefined {
+  return name === 'deleteRecords'
+    ? (request as RequestOf<typeof apis.deleteRecords>).options?.validateOnly
+    : (request as { validateOnly?: boolean }).validateOnly
 }
 
 /** The error codes of the response and of its items, including 0 for a success. */

@@ -23,7 +23,13 @@ import type {
   TopicConfigs,
   TransactionVerifier,
 } from '@naru/replicas'
-import type { QueueTopics, SharePartitionId, SharePartitions, ShareStateStore } from '@naru/shares'
+import type {
+  QueueRetention,
+  QueueTopics,
+  SharePartitionId,
+  SharePartitions,
+  ShareStateStore,
+} from '@naru/shares'
 import type { BatchExecutor } from './batch-executor.ts'
 
 export interface ResponseLimits {
@@ -66,6 +72,7 @@ export interface Ports {
     | 'runtimeOf'
   >
   readonly queueTopics: Pick<QueueTopics, 'add' | 'remove'>
+  readonly queueRetention: Pick<QueueRetention, 'mayHaveQueues' | 'oldestJobBefore'>
   readonly shareState: ShareStateStore
   readonly sharePartitions: Pick<SharePartitions, 'fetch' | 'acknowledge'>
   /** In order. Undefined for a partition whose leader does not respond. */

@@ -1,5 +1,12 @@
 import { pluralize } from '@naru/base'
-import { confirm, printRows, skipIfRequested, successLine, type View } from '@naru/cli-kit'
+import {
+  confirm,
+  printRows,
+  skipIfRequested,
+  successLine,
+  usageError,
+  type View,
+} from '@naru/cli-kit'
 import { checkPartition, requireTopic, withClient } from '@naru/cli-kit/client'
 import {
   clientCommand,
@@ -10,9 +17,8 @@ import {
   Option,
   yesOption,
 } from '@naru/cli-kit/program'
-import { formatPartition, type PartitionDeletion } from '@naru/client'
+import { formatPartition, NaruError, type PartitionDeletion } from '@naru/client'
 import { topicType } from '../cluster/resource-types.ts'
-import { requireFinishedJobs } from '../queues/unfinished-jobs.ts'
 import { position } from '../records/offset-range.ts'
 
 type Row = PartitionDeletion & { readonly topic: string }
@@ -68,8 +74,13 @@ export const command = clientCommand('delete-records', view)
     ),
   )
 
+function suggestForce(error: unknown): never {
+  if (!NaruError.is(error) || !error.message.includes('unfinished jobs')) throw error
+  throw usageError(error.message, 'Add --force to delete the records anyway')
+}
+
 command.action(async (topic, options) => {
-  const { format, partition: partitions, dryRun: isDryRun = false } = options
+  const { format, force, partition: partitions, dryRun: isDryRun = false } = options
   const before = options.all === true ? 'latest' : options.before
   if (before === undefined) return command.error('--before or --all is required')
   const operation = `delete records of ${topic}`
@@ -77,18 +88,19 @@ command.action(async (topic, options) => {
   return withClient(options, operation, async (client) => {
     const metadata = await requireTopic(client, topic, operation)
     for (const partition of partitions ?? []) checkPartition(metadata, partition, operation)
-    const plan = await client.admin.planRecordDeletion(topic, { before, partitions })
+    const plan = await client.admin
+      .planRecordDeletion(topic, { before, partitions, force })
+      .catch(suggestForce)
     const rows = plan.partitions.map((entry) => ({ topic, ...entry }))
     const changed = rows.filter((row) => row.before > (row.start ?? 0n))
     const records = changed.reduce((sum, row) => sum + row.before - (row.start ?? 0n), 0n)
     const bound = changed.some(({ start }) => start === undefined) ? 'up to ' : ''
     const summary = `${bound}${pluralize(records, 'record')} from ${pluralize(changed.length, 'partition')} of ${topic}`
     if (records > 0n) {
-      if (options.force !== true) await requireFinishedJobs(client, metadata, changed, operation)
       const prompt = 'Type the name of the topic to delete them:'
       await confirm(options, `delete ${summary}`, { expectedInput: topic, prompt })
     }
-    if (!isDryRun) await client.admin.applyRecordDeletion(plan)
+    if (!isDryRun) await client.admin.applyRecordDeletion(plan).catch(suggestForce)
     const head = isDryRun ? `would delete ${summary}\n` : successLine(`deleted ${summary}`)
     const lines = changed.map(
       (row) => `  ${formatPartition(row)}  ${row.start ?? 'unknown'} → ${row.before}\n`,

@@ -17,9 +17,11 @@ const growth = Type.Object({
 const deletionRequest = Type.Object({
   before: positionShape,
   partition: Type.Optional(partitionShape),
+  force: Type.Optional(Type.Boolean()),
 })
 const deletion = Type.Object({
   topicId: Type.String(),
+  force: Type.Optional(Type.Boolean()),
   partitions: Type.Array(
     Type.Object({
       partition: partitionShape,
@@ -31,8 +33,9 @@ const deletion = Type.Object({
 
 const describeGrowth = ({ total, validateOnly }: typeof growth.static) =>
   validateOnly ? null : `${total} in total`
-const describeDeletion = ({ partitions }: typeof deletion.static) =>
-  partitions.map(({ partition, before }) => `${partition} before ${before}`).join(', ')
+const describeDeletion = ({ partitions, force }: typeof deletion.static) =>
+  partitions.map(({ partition, before }) => `${partition} before ${before}`).join(', ') +
+  (force ? ', forced' : '')
 
 export function addPartitionRoutes({ app, monitors }: ConsoleContext): void {
   app.post(
@@ -55,12 +58,14 @@ export function addPartitionRoutes({ app, monitors }: ConsoleContext): void {
       schema: { params, body: deletionRequest },
     },
     async ({ caller, params: { topic }, body }): Promise<RecordDeletion> => {
-      const { topicId, partitions } = await caller.client.admin.planRecordDeletion(topic, {
+      const { topicId, partitions, force } = await caller.client.admin.planRecordDeletion(topic, {
         before: positionOf(body.before),
         partitions: body.partition === undefined ? undefined : [body.partition],
+        force: body.force,
       })
       return {
         topicId,
+        force,
         partitions: partitions.map(({ partition, start, before }) => {
           return { partition, start: start?.toString(), before: String(before) }
         }),
@@ -84,7 +89,8 @@ export function addPartitionRoutes({ app, monitors }: ConsoleContext): void {
           before: BigInt(before),
         }
       })
-      await caller.client.admin.applyRecordDeletion({ topic, topicId: body.topicId, partitions })
+      const { topicId, force } = body
+      await caller.client.admin.applyRecordDeletion({ topic, topicId, partitions, force })
       monitors.of(caller).invalidate()
       return {}
     },

@@ -125,5 +125,5 @@ function importPartition(
 async function trim(client: Client, topic: string, startOffsets: readonly bigint[]) {
   const offsets = new Map(startOffsets.entries().filter(([, offset]) => offset > 0n))
   if (offsets.size > 0 && hasPolicy(await client.admin.describeTopicConfigs(topic), 'delete'))
-    await client.admin.deleteRecords(topic, offsets)
+    await client.admin.deleteRecords(topic, offsets, { force: true })
 }

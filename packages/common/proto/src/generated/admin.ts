@@ -615,6 +615,7 @@ export interface TrimTopicRequest {
   readonly name: string
   readonly partitions: readonly TrimPartition[]
   readonly validateOnly: boolean
+  readonly force: boolean
 }
 
 export interface TrimTopicResponse {

@@ -11,11 +11,26 @@ export const deleteRecordsApi = defineApi({
     topics: s.array(
       s.struct({
         name: s.string,
-        /** -1 for the high watermark. */
-        partitions: s.array(s.struct({ partitionIndex: s.int32, offset: s.int64 })),
+        partitions: s.array(
+          s.struct({
+            partitionIndex: s.int32,
+            /** -1 for the high watermark. */
+            offset: s.int64,
+            /**
+             * Naru's extension, with `validateOnly`: the offset to check. `offset` is then 0, so
+             * that a broker without the extensions deletes nothing.
+             */
+            proposedOffset: s.extension(s.int64),
+          }),
+        ),
       }),
     ),
     timeoutMs: s.int32,
+    /**
+     * Naru's extension. `force` deletes even the jobs that a queue has not finished, and
+     * `validateOnly` only checks for such jobs.
+     */
+    options: s.extension(s.struct({ force: s.boolean, validateOnly: s.boolean })),
   }),
   response: s.struct({
     throttleTimeMs: s.int32,
@@ -23,7 +38,13 @@ export const deleteRecordsApi = defineApi({
       s.struct({
         name: s.string,
         partitions: s.array(
-          s.struct({ partitionIndex: s.int32, lowWatermark: s.int64, errorCode: s.int16 }),
+          s.struct({
+            partitionIndex: s.int32,
+            lowWatermark: s.int64,
+            errorCode: s.int16,
+            /** Naru's extension: why the queues prevent the deletion. */
+            errorMessage: s.extension(s.string),
+          }),
         ),
       }),
     ),

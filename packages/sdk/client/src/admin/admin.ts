@@ -182,19 +182,21 @@ export class Admin {
    * Deletes the records before an offset in each given partition; -1n stands for the high
    * watermark. Resolves with the new log start offsets by partition. Not atomic across partitions.
    * Rejects with OFFSET_OUT_OF_RANGE for an offset above the high watermark, and with
-   * POLICY_VIOLATION if the topic is protected or its `cleanup.policy` is `compact`.
+   * POLICY_VIOLATION if the topic is protected or its `cleanup.policy` is `compact`. Without
+   * `force`, it also does if a queue has not finished one of the records.
    */
   async deleteRecords(
     name: string,
     offsets: ReadonlyMap<number, bigint>,
-    options: { readonly validateOnly?: boolean } = {},
+    options: { readonly validateOnly?: boolean; readonly force?: boolean } = {},
   ): Promise<Map<number, bigint>> {
     checkArguments('deleteRecords', arguments, {
       name: is.string,
       offsets: is.withMethods('get', 'keys'),
       options: is.options,
     })
-    const { validateOnly = false } = checkOptions('deleteRecords', options, {
+    const { validateOnly = false, force } = checkOptions('deleteRecords', options, {
+      force: is.boolean,
       validateOnly: is.boolean,
     })
     // A missing offset must not stand for the high watermark.
@@ -202,8 +204,8 @@ export class Admin {
       checkValue('partition', partition, is.int32)
       checkValue('offset', offset, is.int64)
     }
-    if (!validateOnly) return deleteRecords(this.#cluster, name, offsets)
-    return dryRunDeleteRecords(this.#cluster, name, offsets)
+    if (!validateOnly) return deleteRecords(this.#cluster, name, offsets, { force })
+    return dryRunDeleteRecords(this.#cluster, name, offsets, { force })
   }
 
   /**

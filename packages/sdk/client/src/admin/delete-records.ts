@@ -8,6 +8,10 @@ import { offsetBounds } from '../offsets.ts'
 import { ConfigAdmin, type ConfigView } from './config-admin.ts'
 import { checkProtection, visibleConfigs } from './protection.ts'
 
+export interface DeletionOptions {
+  readonly force?: boolean | undefined
+}
+
 /**
  * Deletes the records before each partition's offset (-1n: the high watermark). Resolves with the
  * new log start offsets.
@@ -16,21 +20,37 @@ export async function deleteRecords(
   cluster: Cluster,
   topic: string,
   offsets: ReadonlyMap<number, bigint>,
+  { force = false }: DeletionOptions,
 ): Promise<Map<number, bigint>> {
   try {
-    return await send(cluster, topic, offsets)
+    return await send(cluster, topic, offsets, { force, validateOnly: false })
   } catch (error) {
-    // The response has no message, so only the topic's configs can tell the reason.
+    // Kafka's response has no message, so only the topic's configs can tell the reason.
     if (hasKafkaError(error, kafkaErrors.POLICY_VIOLATION))
       checkDeletable(topic, await visibleConfigs(new ConfigAdmin(cluster), topic).catch(() => []))
     throw error
   }
 }
 
+/** Asks the leaders whether they would refuse the deletion because of unfinished jobs. */
+export async function checkJobs(
+  cluster: Cluster,
+  topic: string,
+  offsets: ReadonlyMap<number, bigint>,
+  { force = false }: DeletionOptions,
+): Promise<void> {
+  if (force || offsets.size === 0) return
+  await send(cluster, topic, offsets, { force, validateOnly: true }).catch((error: unknown) => {
+    // A preview needs no permission to delete.
+    if (!hasKafkaError(error, kafkaErrors.TOPIC_AUTHORIZATION_FAILED)) throw error
+  })
+}
+
 function send(
   cluster: Cluster,
   topic: string,
   offsets: ReadonlyMap<number, bigint>,
+  flags: { readonly force: boolean; readonly validateOnly: boolean },
 ): Promise<Map<number, bigint>> {
   const target = { topic, partitions: [...offsets.keys()] }
   const call = cluster.startCall()
@@ -39,16 +59,23 @@ function send(
     const startOffsets = await Promise.all(
       leaders.map(async ({ connection, partitions }) => {
         const requested = partitions.map((partitionIndex) => {
-          return { partitionIndex, offset: offsets.get(partitionIndex) ?? -1n }
+          const offset = offsets.get(partitionIndex) ?? -1n
+          return flags.validateOnly
+            ? { partitionIndex, offset: 0n, proposedOffset: offset }
+            : { partitionIndex, offset }
         })
         const response = await connection.request(apis.deleteRecords, {
           topics: [{ name: topic, partitions: requested }],
           timeoutMs: cluster.brokerTimeoutMs,
+          options: flags,
         })
         const results = response.topics[0]?.partitions ?? []
-        return results.map(({ partitionIndex, errorCode, lowWatermark }) => {
+        return results.map(({ partitionIndex, errorCode, errorMessage, lowWatermark }) => {
           const operation = `delete records of ${topic}:${partitionIndex}`
-          checkErrorCode(errorCode, operation, { address: connection.address })
+          checkErrorCode(errorCode, operation, {
+            address: connection.address,
+            message: errorMessage,
+          })
           return [partitionIndex, lowWatermark] as const
         })
       }),
@@ -71,15 +98,16 @@ export function checkDeletable(
   checkProtection(configs, topic, operation)
 }
 
-/** Computes the result of {@link deleteRecords} locally, since the Kafka API has no dry run. */
+/** Computes the result of {@link deleteRecords} locally, since Kafka has no dry run. */
 export async function dryRunDeleteRecords(
   cluster: Cluster,
   topic: string,
   offsets: ReadonlyMap<number, bigint>,
+  options: DeletionOptions,
 ): Promise<Map<number, bigint>> {
   checkDeletable(topic, await new ConfigAdmin(cluster).describe({ kind: 'topic', name: topic }))
   const bounds = await offsetBounds(cluster, { topic, partitions: [...offsets.keys()] })
-  return new Map(
+  const starts = new Map(
     [...bounds].map(([partition, { start, end }]) => {
       const offset = offsets.get(partition) ?? -1n
       const operation = `delete records of ${topic}:${partition}`
@@ -87,4 +115,6 @@ export async function dryRunDeleteRecords(
       return [partition, offset < 0n ? end : max(offset, start)]
     }),
   )
+  await checkJobs(cluster, topic, starts, options)
+  return starts
 }

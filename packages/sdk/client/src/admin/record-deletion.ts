@@ -6,7 +6,7 @@ import { isPosition, knownOffsets, type Position, resolvePosition } from '../off
 import { requirePartition } from '../topic-view.ts'
 import { checkOptions, invalidValue, is } from '../validation.ts'
 import { ConfigAdmin } from './config-admin.ts'
-import { checkDeletable, deleteRecords } from './delete-records.ts'
+import { checkDeletable, checkJobs, deleteRecords } from './delete-records.ts'
 import { visibleConfigs } from './protection.ts'
 
 /** Selects the records for `Admin.planRecordDeletion`. */
@@ -15,6 +15,8 @@ export interface RecordDeletionRequest {
   readonly before: Position
   /** Default: all partitions of the topic. */
   readonly partitions?: readonly number[] | undefined
+  /** Deletes even the jobs that a queue has not finished. Default: false. */
+  readonly force?: boolean | undefined
 }
 
 /** The offsets to delete from one partition. */
@@ -36,6 +38,8 @@ export interface RecordDeletion {
   readonly topicId: string
   /** Sorted by partition. */
   readonly partitions: readonly PartitionDeletion[]
+  /** That of the request. */
+  readonly force?: boolean | undefined
 }
 
 export const isRecordDeletion = is.shape({
@@ -44,16 +48,21 @@ export const isRecordDeletion = is.shape({
   partitions: is.arrayOf(
     is.shape({ partition: is.int32, start: is.optional(is.int64), before: is.int64 }),
   ),
+  force: is.optional(is.boolean),
 })
 
-const rules = { before: is.required(isPosition), partitions: is.arrayOf(is.integer(0)) }
+const rules = {
+  before: is.required(isPosition),
+  partitions: is.arrayOf(is.integer(0)),
+  force: is.boolean,
+}
 
 export async function planRecordDeletion(
   cluster: Cluster,
   topic: string,
   request: RecordDeletionRequest,
 ): Promise<RecordDeletion> {
-  const { before, partitions } = checkOptions('planRecordDeletion', request, rules)
+  const { before, partitions, force } = checkOptions('planRecordDeletion', request, rules)
   // ListOffsets reads -1 as the end of the log.
   if (typeof before === 'object' && 'timestamp' in before && before.timestamp < 0n)
     throw invalidValue('timestamp', '>= 0', before.timestamp)
@@ -73,23 +82,29 @@ export async function planRecordDeletion(
     return { partition, start, before: clamp(offsets.get(partition) ?? 0n, start ?? 0n, end) }
   })
   planned.sort((a, b) => a.partition - b.partition)
-  return { topic, topicId: view.topicId, partitions: planned }
+  await checkJobs(cluster, topic, changedOffsets(planned), { force })
+  return { topic, topicId: view.topicId, partitions: planned, ...(force && { force }) }
+}
+
+function changedOffsets(partitions: readonly PartitionDeletion[]): Map<number, bigint> {
+  const changed = partitions.filter(({ start = 0n, before }) => before > start)
+  return new Map(changed.map(({ partition, before }) => [partition, before]))
 }
 
 export async function applyRecordDeletion(
   cluster: Cluster,
-  { topic, topicId, partitions }: RecordDeletion,
+  { topic, topicId, partitions, force }: RecordDeletion,
 ): Promise<void> {
   if ((await cluster.topic(topic, { forceRefresh: true })).topicId !== topicId) {
     const message = 'the topic was deleted and created again after the deletion was planned'
     throw new NaruError('NARU_INVALID', `Cannot delete records of ${topic}: ${message}`)
   }
-  const changed = partitions.filter(({ start = 0n, before }) => before > start)
-  if (changed.length === 0) return
+  const offsets = changedOffsets(partitions)
+  if (offsets.size === 0) return
   // A negative offset would stand for the high watermark.
-  for (const { before } of changed) if (before < 0n) throw invalidValue('before', '>= 0', before)
-  const offsets = new Map(changed.map(({ partition, before }) => [partition, before]))
-  await deleteRecords(cluster, topic, offsets).catch((error: unknown) => {
+  for (const before of offsets.values())
+    if (before < 0n) throw invalidValue('before', '>= 0', before)
+  await deleteRecords(cluster, topic, offsets, { force }).catch((error: unknown) => {
     const mayBePartial = NaruError.is(error) && error.isRetriable && offsets.size > 1
     throw mayBePartial ? error.withUnknownOutcome() : error
   })

@@ -108,7 +108,10 @@ export class BulkTopics {
     )
   }
 
-  /** Deletes the records before each offset, and returns the new log start offsets. */
+  /**
+   * Deletes the records before each offset, and returns the new log start offsets. A copy follows
+   * its source, so this includes the jobs that a queue has not finished.
+   */
   deleteRecords(offsets: readonly PartitionOffset[]): Promise<Result<bigint>[]> {
     return this.#dispatcher.route<PartitionOffset, bigint>(
       offsets,
@@ -117,6 +120,7 @@ export class BulkTopics {
         const { topics } = await connection.request(apis.deleteRecords, {
           topics: requestTopics(led, ({ offset }) => ({ offset })),
           timeoutMs: this.#dispatcher.cluster.brokerTimeoutMs,
+          options: { force: true, validateOnly: false },
         })
         return partitionResults(led, topics, 'delete records of', (entry) => entry.lowWatermark)
       },

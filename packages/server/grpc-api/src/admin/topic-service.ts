@@ -88,7 +88,7 @@ async function trimTopic(image: MetadataImage, request: TrimTopicRequest, call: 
   const logStartOffsets = await admin.deleteRecords(
     name,
     new Map(indexes.map((partition, index) => [partition, offsets[index] as bigint])),
-    { validateOnly },
+    { validateOnly, force: request.force },
   )
   const trimmed = indexes.map((partition) => {
     return { partition, logStartOffset: String(logStartOffsets.get(partition)) }

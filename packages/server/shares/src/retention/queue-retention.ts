@@ -1,6 +1,6 @@
 /**
  * Keeps `retention.ms` from deleting records that a queue (a share group that is configured as one)
- * has not finished.
+ * has not finished, and finds such records for DeleteRecords.
  *
  * Before a leader deletes expired segments, it asks for the *position* of each queue that reads the
  * topic, which is the committed offset of its first unfinished record. A position that is missing,
@@ -96,6 +96,21 @@ export class QueueRetention implements QueuePositions {
     }
     if (oldest !== undefined) this.#overruns.set(replica, { ...oldest, expiredOffset, retentionMs })
     return oldest?.offset ?? expiredOffset
+  }
+
+  /**
+   * The oldest unfinished job that a deletion of the records before `offset` would remove, or
+   * undefined if there is none. `unknown` while a position that matters is not current.
+   */
+  async oldestJobBefore(
+    replica: LocalReplica,
+    offset: bigint,
+  ): Promise<Pick<Position, 'groupId' | 'offset'> | 'unknown' | undefined> {
+    if (offset <= 0n || offset <= logStartOffsetOf(replica)) return undefined
+    const behind = (await this.#positionsIn(replica)).filter((it) => it.offset < offset)
+    if (behind.length === 0) return undefined
+    const known = behind.filter(({ status }) => status === 'current')
+    return known.sort((a, b) => Number(a.offset - b.offset))[0] ?? 'unknown'
   }
 
   async review(id: SharePartitionId): Promise<void> {

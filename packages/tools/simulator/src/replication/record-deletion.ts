@@ -24,7 +24,11 @@ export function deleteRecords(
   const { connection } = leaderCache
   const isSameTopic = leaderCache.watchTopicId()
   const topics = [{ name: topic, partitions: [{ partitionIndex: partition, offset }] }]
-  const request = { topics, timeoutMs: requestTimeoutMs }
+  const request = {
+    topics,
+    timeoutMs: requestTimeoutMs,
+    options: { force: true, validateOnly: false },
+  }
   connection?.send(apis.deleteRecords, request, requestTimeoutMs, (response) => {
     connection.close()
     const result = response?.topics[0]?.partitions[0]

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import field_mask_pb2 as google_dot_protobuf_dot_field__mask__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19naru/admin/v1/topic.proto\x12\rnaru.admin.v1\x1a google/protobuf/field_mask.proto\"\xda\x01\n\x12\x43reateTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\npartitions\x18\x02 \x01(\x05\x12\x1a\n\x12replication_factor\x18\x03 \x01(\x05\x12?\n\x07\x63onfigs\x18\x04 \x03(\x0b\x32..naru.admin.v1.CreateTopicRequest.ConfigsEntry\x12\x15\n\rvalidate_only\x18\x05 \x01(\x08\x1a.\n\x0c\x43onfigsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"E\n\x13\x43reateTopicResponse\x12\x12\n\npartitions\x18\x01 \x01(\x05\x12\x1a\n\x12replication_factor\x18\x02 \x01(\x05\"\xef\x01\n\x12UpdateTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\npartitions\x18\x02 \x01(\x05\x12?\n\x07\x63onfigs\x18\x03 \x03(\x0b\x32..naru.admin.v1.UpdateTopicRequest.ConfigsEntry\x12/\n\x0bupdate_mask\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.FieldMask\x12\x15\n\rvalidate_only\x18\x05 \x01(\x08\x1a.\n\x0c\x43onfigsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x15\n\x13UpdateTopicResponse\"9\n\x12\x44\x65leteTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x15\n\rvalidate_only\x18\x02 \x01(\x08\"\x15\n\x13\x44\x65leteTopicResponse\"i\n\x10TrimTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x30\n\npartitions\x18\x02 \x03(\x0b\x32\x1c.naru.admin.v1.TrimPartition\x12\x15\n\rvalidate_only\x18\x03 \x01(\x08\"9\n\rTrimPartition\x12\x11\n\tpartition\x18\x01 \x01(\x05\x12\x15\n\rbefore_offset\x18\x02 \x01(\x03\"H\n\x11TrimTopicResponse\x12\x33\n\npartitions\x18\x01 \x03(\x0b\x32\x1f.naru.admin.v1.TrimmedPartition\"?\n\x10TrimmedPartition\x12\x11\n\tpartition\x18\x01 \x01(\x05\x12\x18\n\x10log_start_offset\x18\x02 \x01(\x03\x32\xe0\x02\n\x0cTopicService\x12T\n\x0b\x43reateTopic\x12!.naru.admin.v1.CreateTopicRequest\x1a\".naru.admin.v1.CreateTopicResponse\x12T\n\x0bUpdateTopic\x12!.naru.admin.v1.UpdateTopicRequest\x1a\".naru.admin.v1.UpdateTopicResponse\x12T\n\x0b\x44\x65leteTopic\x12!.naru.admin.v1.DeleteTopicRequest\x1a\".naru.admin.v1.DeleteTopicResponse\x12N\n\tTrimTopic\x12\x1f.naru.admin.v1.TrimTopicRequest\x1a .naru.admin.v1.TrimTopicResponseBH\n\x11\x64\x65v.naru.admin.v1B\nTopicProtoP\x01Z\x15naru.dev/naru/adminpb\xaa\x02\rNaru.Admin.V1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19naru/admin/v1/topic.proto\x12\rnaru.admin.v1\x1a google/protobuf/field_mask.proto\"\xda\x01\n\x12\x43reateTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\npartitions\x18\x02 \x01(\x05\x12\x1a\n\x12replication_factor\x18\x03 \x01(\x05\x12?\n\x07\x63onfigs\x18\x04 \x03(\x0b\x32..naru.admin.v1.CreateTopicRequest.ConfigsEntry\x12\x15\n\rvalidate_only\x18\x05 \x01(\x08\x1a.\n\x0c\x43onfigsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"E\n\x13\x43reateTopicResponse\x12\x12\n\npartitions\x18\x01 \x01(\x05\x12\x1a\n\x12replication_factor\x18\x02 \x01(\x05\"\xef\x01\n\x12UpdateTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\npartitions\x18\x02 \x01(\x05\x12?\n\x07\x63onfigs\x18\x03 \x03(\x0b\x32..naru.admin.v1.UpdateTopicRequest.ConfigsEntry\x12/\n\x0bupdate_mask\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.FieldMask\x12\x15\n\rvalidate_only\x18\x05 \x01(\x08\x1a.\n\x0c\x43onfigsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x15\n\x13UpdateTopicResponse\"9\n\x12\x44\x65leteTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x15\n\rvalidate_only\x18\x02 \x01(\x08\"\x15\n\x13\x44\x65leteTopicResponse\"x\n\x10TrimTopicRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x30\n\npartitions\x18\x02 \x03(\x0b\x32\x1c.naru.admin.v1.TrimPartition\x12\x15\n\rvalidate_only\x18\x03 \x01(\x08\x12\r\n\x05\x66orce\x18\x04 \x01(\x08\"9\n\rTrimPartition\x12\x11\n\tpartition\x18\x01 \x01(\x05\x12\x15\n\rbefore_offset\x18\x02 \x01(\x03\"H\n\x11TrimTopicResponse\x12\x33\n\npartitions\x18\x01 \x03(\x0b\x32\x1f.naru.admin.v1.TrimmedPartition\"?\n\x10TrimmedPartition\x12\x11\n\tpartition\x18\x01 \x01(\x05\x12\x18\n\x10log_start_offset\x18\x02 \x01(\x03\x32\xe0\x02\n\x0cTopicService\x12T\n\x0b\x43reateTopic\x12!.naru.admin.v1.CreateTopicRequest\x1a\".naru.admin.v1.CreateTopicResponse\x12T\n\x0bUpdateTopic\x12!.naru.admin.v1.UpdateTopicRequest\x1a\".naru.admin.v1.UpdateTopicResponse\x12T\n\x0b\x44\x65leteTopic\x12!.naru.admin.v1.DeleteTopicRequest\x1a\".naru.admin.v1.DeleteTopicResponse\x12N\n\tTrimTopic\x12\x1f.naru.admin.v1.TrimTopicRequest\x1a .naru.admin.v1.TrimTopicResponseBH\n\x11\x64\x65v.naru.admin.v1B\nTopicProtoP\x01Z\x15naru.dev/naru/adminpb\xaa\x02\rNaru.Admin.V1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -54,13 +54,13 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_DELETETOPICRESPONSE']._serialized_start=694
   _globals['_DELETETOPICRESPONSE']._serialized_end=715
   _globals['_TRIMTOPICREQUEST']._serialized_start=717
-  _globals['_TRIMTOPICREQUEST']._serialized_end=822
-  _globals['_TRIMPARTITION']._serialized_start=824
-  _globals['_TRIMPARTITION']._serialized_end=881
-  _globals['_TRIMTOPICRESPONSE']._serialized_start=883
-  _globals['_TRIMTOPICRESPONSE']._serialized_end=955
-  _globals['_TRIMMEDPARTITION']._serialized_start=957
-  _globals['_TRIMMEDPARTITION']._serialized_end=1020
-  _globals['_TOPICSERVICE']._serialized_start=1023
-  _globals['_TOPICSERVICE']._serialized_end=1375
+  _globals['_TRIMTOPICREQUEST']._serialized_end=837
+  _globals['_TRIMPARTITION']._serialized_start=839
+  _globals['_TRIMPARTITION']._serialized_end=896
+  _globals['_TRIMTOPICRESPONSE']._serialized_start=898
+  _globals['_TRIMTOPICRESPONSE']._serialized_end=970
+  _globals['_TRIMMEDPARTITION']._serialized_start=972
+  _globals['_TRIMMEDPARTITION']._serialized_end=1035
+  _globals['_TOPICSERVICE']._serialized_start=1038
+  _globals['_TOPICSERVICE']._serialized_end=1390
 # @@protoc_insertion_point(module_scope)

@@ -74,14 +74,16 @@ class DeleteTopicResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class TrimTopicRequest(_message.Message):
-    __slots__ = ("name", "partitions", "validate_only")
+    __slots__ = ("name", "partitions", "validate_only", "force")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
     name: str
     partitions: _containers.RepeatedCompositeFieldContainer[TrimPartition]
     validate_only: bool
-    def __init__(self, name: _Optional[str] = ..., partitions: _Optional[_Iterable[_Union[TrimPartition, _Mapping]]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
+    force: bool
+    def __init__(self, name: _Optional[str] = ..., partitions: _Optional[_Iterable[_Union[TrimPartition, _Mapping]]] = ..., validate_only: _Optional[bool] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class TrimPartition(_message.Message):
     __slots__ = ("partition", "before_offset")

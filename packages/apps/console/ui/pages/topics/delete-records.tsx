@@ -61,7 +61,7 @@ function Choice({
     const time = { timestampMs: Date.parse(field('time')) }
     const before = { time, offset: { offset: field('offset') } }[range] ?? range
     const partition = field('partition') === '' ? undefined : Number(field('partition'))
-    return onPreview({ before, partition })
+    return onPreview({ before, partition, force: field('force') !== '' })
   }
   return (
     <Form submitLabel="Preview" onSubmit={preview}>
@@ -91,6 +91,9 @@ function Choice({
           <input name="offset" inputMode="numeric" pattern="\d+" required />
         </Field>
       )}
+      <label class="checkbox">
+        <input type="checkbox" name="force" /> Delete even the jobs that a queue has not finished
+      </label>
     </Form>
   )
 }
