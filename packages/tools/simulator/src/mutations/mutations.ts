@@ -4,6 +4,7 @@ import { clusterRestoreMutations, simulatedRestoreMutations } from './cluster-re
 import { compactionMutations } from './compaction.ts'
 import { controllerMutations } from './controller.ts'
 import { demotionMutations } from './demotion.ts'
+import { flowControlMutations } from './flow-control.ts'
 import { groupMutations } from './groups.ts'
 import { historyMutations } from './histories.ts'
 import { logMutations } from './log.ts'
@@ -28,6 +29,7 @@ export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['replication', [...replicationMutations, ...restoredBrokerMutations]],
   ['controller', controllerMutations],
   ['sick-brokers', demotionMutations],
+  ['busy-links', flowControlMutations],
   ['transactions', [...transactionMutations, ...transactionCheckpointMutations]],
   ['shares', shareMutations],
   ['tiering', [...tieringMutations, ...clusterRestoreMutations]],
