@@ -25,6 +25,10 @@ export class FollowerProgress {
   readonly logStartOffset: bigint | undefined
   /** The last acknowledged log start offset. Undefined for an older broker, which reports none. */
   durableStartOffset: bigint | undefined = 0n
+  /** The end of the batches that have been sent completely. */
+  sentOffset = 0n
+  /** Whether a replication throttle of the leader or the follower applies. */
+  isThrottled = false
   #logEndOffset: bigint
   #flushedOffset: bigint
   /** The last time the follower was caught up with the leader's log end offset. */
@@ -92,11 +96,6 @@ export class FollowerProgress {
     if (this.offset(leaderEnd.isFlushed) < this.#sample.offset) return
     this.#caughtUpMs = nowMs
     this.#sample = { offset: leaderEnd.offset, atMs: nowMs }
-  }
-
-  /** Counts the follower as caught up until `timeMs`, because it was waiting for the network. */
-  excuseLagUntil(timeMs: number): void {
-    this.#caughtUpMs = Math.max(this.#caughtUpMs, timeMs)
   }
 
   /** Whether the follower has been behind for longer than `replica.lag.time.max.ms`. */

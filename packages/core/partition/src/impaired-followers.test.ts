@@ -94,7 +94,7 @@ describe('a move between two shards of a host', () => {
   function proposedIsr(minIsr: number, siblings: readonly number[]) {
     const { test } = caughtUp({ isr: [1, 2], removingReplicas: [1], minIsr })
     for (const id of siblings) test.siblings.add(id)
-    test.leader.markDisconnected(2)
+    test.leader.markDisconnected(2, test.nowMs)
     return test.propose()?.members
   }
 

@@ -21,6 +21,7 @@ import { assert } from '@naru/base'
 import { type Impairment, impairments, type NodeId } from '@naru/model'
 import type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 import type { FollowerProgress, LeaderEnd } from './follower-progress.ts'
+import type { PartitionBacklog } from './links/partition-backlog.ts'
 
 /**
  * How long a leader keeps its last follower in the ISR. If the leader's own network is at fault,
@@ -37,6 +38,7 @@ interface Leader {
   readonly highWatermark: bigint
   readonly end: LeaderEnd
   readonly maxLagMs: number
+  readonly backlog: PartitionBacklog
 }
 
 export class IsrPolicy {
@@ -45,6 +47,8 @@ export class IsrPolicy {
   readonly #brokers: BrokersView
   readonly #startedMs: number
   readonly #disconnected: ReadonlySet<NodeId>
+  /** The followers whose links are down, and silent by their verdicts. */
+  #lost: readonly NodeId[] = []
 
   /** `disconnected`: the members that lost their stream. The leader keeps it up to date. */
   constructor(
@@ -57,6 +61,15 @@ export class IsrPolicy {
     this.#nodeId = options.nodeId
     this.#brokers = options.brokers
     this.#startedMs = options.nowMs
+  }
+
+  /** Takes the verdicts on the links. Must be called when one goes down or returns. */
+  review(nowMs: number): void {
+    const { registration, backlog } = this.#leader
+    backlog.review(nowMs)
+    this.#lost = registration.replicas
+      .filter((id) => this.#disconnected.has(id) || !this.#brokers.isReachable(id))
+      .filter((id) => backlog.verdictOn(id, nowMs, { isDown: true }) === 'silent')
   }
 
   /** The ISR that the leader should have now. */
@@ -100,9 +113,10 @@ export class IsrPolicy {
 
   /** Whether the follower has been behind for longer than `replica.lag.time.max.ms`. */
   hasLagged(progress: FollowerProgress, nowMs: number): boolean {
-    const { end, maxLagMs } = this.#leader
+    const { end, maxLagMs, backlog } = this.#leader
     progress.observe(end, nowMs)
-    return progress.isLagging(end, nowMs, maxLagMs)
+    if (!progress.isLagging(end, nowMs, maxLagMs)) return false
+    return nowMs - backlog.lagStartMs(progress.nodeId) > maxLagMs
   }
 
   /**
@@ -137,7 +151,9 @@ export class IsrPolicy {
     const members = this.#members
     const caughtUp = members.filter((id) => !this.#isLagging(id, nowMs))
     if (caughtUp.length > 1 || !this.#mayBeAtFault) return caughtUp
-    const isRecent = (id: NodeId) => nowMs - this.caughtUpMsOf(id) <= minLastFollowerLagMs
+    const { backlog } = this.#leader
+    const isRecent = (id: NodeId) =>
+      nowMs - Math.max(this.caughtUpMsOf(id), backlog.lagStartMs(id)) <= minLastFollowerLagMs
     return members.filter((id) => id === this.#nodeId || isRecent(id))
   }
 
@@ -213,8 +229,7 @@ export class IsrPolicy {
   }
 
   #impairmentOf(nodeId: NodeId): Impairment {
-    const isLost = this.#disconnected.has(nodeId) || !this.#brokers.isReachable(nodeId)
-    return isLost ? impairments.stalled : this.#demotionOf(nodeId)
+    return this.#lost.includes(nodeId) ? impairments.stalled : this.#demotionOf(nodeId)
   }
 
   #demotionOf(nodeId: NodeId): Impairment {

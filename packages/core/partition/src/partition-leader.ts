@@ -21,12 +21,15 @@
  * are those of docs/internals/REPLICATION.md.
  */
 import { assert, max, min } from '@naru/base'
-import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
+import { type KafkaError, kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import type { BrokersView, PartitionRegistration } from './cluster-state.ts'
 import { FollowerProgress, type LeaderEnd, type ReplicaOffsets } from './follower-progress.ts'
 import { IsrPolicy } from './isr-policy.ts'
 import { type IsrProposal, IsrState } from './isr-state.ts'
 import { divergence, epochError, type LeaderEpochs } from './leader-epochs.ts'
+import type { FollowerLinks } from './links/follower-links.ts'
+import { PartitionBacklog } from './links/partition-backlog.ts'
+import { ResetHolds } from './reset-holds.ts'
 import type { SubscriptionRequest, SubscriptionResult } from './subscription.ts'
 
 export interface LeaderOffsets {
@@ -37,9 +40,11 @@ export interface LeaderOffsets {
 
 export interface PartitionLeaderOptions {
   readonly nodeId: NodeId
+  readonly topicId: TopicId
   readonly registration: PartitionRegistration
   readonly offsets: LeaderOffsets
   readonly brokers: BrokersView
+  readonly links: FollowerLinks
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
   readonly nowMs: number
@@ -50,8 +55,11 @@ export class PartitionLeader {
   /** The log end offset at the start of this epoch. */
   readonly epochStartOffset: bigint
   readonly nodeId: NodeId
+  /** `replica.lag.time.max.ms` */
+  readonly maxLagMs: number
+  readonly backlog: PartitionBacklog
+  readonly holds = new ResetHolds(this)
   readonly #brokers: BrokersView
-  readonly #maxLagMs: number
   readonly #isr: IsrState
   readonly #policy: IsrPolicy
   readonly #followers = new Map<NodeId, FollowerProgress>()
@@ -79,7 +87,7 @@ export class PartitionLeader {
     this.leaderEpoch = registration.leaderEpoch
     this.nodeId = options.nodeId
     this.#brokers = options.brokers
-    this.#maxLagMs = options.maxLagMs
+    this.maxLagMs = options.maxLagMs
     this.#registration = registration
     this.#isr = new IsrState(registration)
     this.#policy = new IsrPolicy(this, this.#disconnected, options)
@@ -89,7 +97,8 @@ export class PartitionLeader {
     this.epochStartOffset = offsets.logEndOffset
     this.#localOffsets = { logEndOffset: offsets.highWatermark, flushedOffset: 0n }
     this.#assertOrder()
-    if (this.#policy.hasImpairedMember()) this.#isProposalDue = true
+    this.backlog = new PartitionBacklog(this, options.topicId, options.links)
+    this.#reevaluateFollowers(options.nowMs)
   }
 
   get logStartOffset(): bigint {
@@ -139,11 +148,6 @@ export class PartitionLeader {
     return this.#registration.replicas.length > 1
   }
 
-  /** `replica.lag.time.max.ms` */
-  get maxLagMs(): number {
-    return this.#maxLagMs
-  }
-
   get registration(): PartitionRegistration {
     return this.#registration
   }
@@ -161,9 +165,9 @@ export class PartitionLeader {
     return this.#isr.maximal.includes(progress.nodeId) || this.#joining.has(progress)
   }
 
-  /** Whether this follower lacks committed records, and may join the ISR once it has them. */
+  /** Whether this follower copies committed records, without a throttle, to join the ISR. */
   isCatchingUp(progress: FollowerProgress): boolean {
-    if (this.#isr.members.includes(progress.nodeId)) return false
+    if (progress.isThrottled || this.#isr.members.includes(progress.nodeId)) return false
     return progress.logEndOffset < this.#highWatermark && this.#policy.isEligible(progress)
   }
 
@@ -215,7 +219,10 @@ export class PartitionLeader {
     if (brokerEpoch < this.#newestEpochOf(nodeId)) {
       return kafkaErrors.STALE_BROKER_EPOCH
     }
-    if (this.#isBeforeStart(request, epochs)) return kafkaErrors.OFFSET_OUT_OF_RANGE
+    if (this.#isBeforeStart(request, epochs)) {
+      this.holds.onReset(nodeId, this.#logStartOffset, nowMs)
+      return kafkaErrors.OFFSET_OUT_OF_RANGE
+    }
     const end = divergence(epochs, this.#logEndOffset, request)
     if (end !== undefined) return { kind: 'diverging', ...end }
     // The tail of the follower's log may be in memory only. The follower acknowledges its written
@@ -232,7 +239,7 @@ export class PartitionLeader {
     })
     this.#joining.delete(this.#followers.get(nodeId) as FollowerProgress)
     this.#followers.set(nodeId, progress)
-    this.#disconnected.delete(nodeId)
+    if (this.#disconnected.delete(nodeId)) this.#policy.review(nowMs)
     this.#onFollowerProgress(progress, nowMs)
     return { kind: 'accepted', progress }
   }
@@ -248,6 +255,7 @@ export class PartitionLeader {
   ): boolean {
     if (this.#followers.get(progress.nodeId) !== progress) return false
     progress.update(offsets, this.end, nowMs)
+    this.backlog.onAcknowledgement(progress.nodeId, offsets.logEndOffset, nowMs)
     return this.#onFollowerProgress(progress, nowMs)
   }
 
@@ -261,14 +269,16 @@ export class PartitionLeader {
    * Marks a follower that has not reconnected for removal from the ISR, so that it does not block
    * acknowledgements (rule D12).
    */
-  markDisconnected(nodeId: NodeId): void {
+  markDisconnected(nodeId: NodeId, nowMs: number): void {
     if (!this.#isr.members.includes(nodeId)) return
     this.#disconnected.add(nodeId)
+    this.#policy.review(nowMs)
     if (this.#highWatermark < this.#logEndOffset) this.#isProposalDue = true
   }
 
   /** Checks for lagging ISR members. Returns true if the high watermark advanced. */
   tick(nowMs: number): boolean {
+    this.#policy.review(nowMs)
     if (this.#policy.hasLaggingMember(nowMs)) this.#isProposalDue = true
     if (this.#isr.hasUncommittedMembers) this.#isProposalDue = true
     for (const progress of this.#joining) {
@@ -418,6 +428,10 @@ export class PartitionLeader {
   }
 
   #reevaluateFollowers(nowMs: number): void {
+    // Below `min.insync.replicas` no producer needs to wait, because appends are rejected.
+    const followers = this.#isr.members.filter((id) => id !== this.nodeId && this.hasMinIsr)
+    this.backlog.setFollowers(followers, nowMs)
+    this.#policy.review(nowMs)
     if (this.#policy.hasImpairedMember()) this.#isProposalDue = true
     for (const progress of this.#followers.values()) {
       if (!this.#isr.members.includes(progress.nodeId)) this.#maybeExpandIsr(progress, nowMs)

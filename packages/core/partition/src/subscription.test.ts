@@ -1,6 +1,7 @@
 import { isError } from '@naru/model'
 import { expect, it } from 'vitest'
 import { LeaderEpochs } from './leader-epochs.ts'
+import { FollowerLinks } from './links/follower-links.ts'
 import { PartitionLeader } from './partition-leader.ts'
 
 const registration = {
@@ -16,6 +17,8 @@ it.each([true, false])(
   'unacknowledged offsets of a new subscription do not advance the high watermark (flushed: %s)',
   (isFlushed) => {
     const leader = new PartitionLeader({
+      topicId: 't',
+      links: new FollowerLinks(5_000),
       nodeId: 1,
       registration: { ...registration, isFlushed },
       offsets: { logStartOffset: 0n, highWatermark: 0n, logEndOffset: 0n },

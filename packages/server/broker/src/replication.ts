@@ -98,16 +98,15 @@ export function createReplication(
   const proposals = new IsrProposals({ nodeId, metadata, clock, logger })
   const diverged = new DivergedReplicas({ nodeId, metadata, clock })
   const repairs = new ReplicaRepairs({ ...options, metadata })
-  const appendDeps = appendDependencies(options)
   const deps: ReplicaDependencies = {
     nodeId,
     clock,
     logger,
     maxLagMs,
     recentBytes: new BatchCacheBudget(options.recentBatchBytes),
-    ...appendDeps,
+    ...appendDependencies(options),
     isTrusted: () => metadata.membership.hasValidLease,
-    brokers: brokersOf(metadata, appendDeps.admission, clock),
+    brokers: brokersOf(metadata),
     follow: (replica) => streams.follow(replica),
     unfollow: (replica) => streams.unfollow(replica),
     onLeadership: (replica) => state.server?.onLeadershipChange(replica),
@@ -122,7 +121,7 @@ export function createReplication(
     links,
     repairs,
     serve: (partitions) => {
-      const limits = { throttle: throttles.leader, admission: deps.admission }
+      const limits = { throttle: throttles.leader, links: deps.admission.links }
       state.server = new ReplicationServer({ clock, logger, self, replicas: partitions, ...limits })
       state.lost = new LostReplicas({ nodeId, metadata, partitions, clock, logger })
       void checkLag(options, partitions, stopping.signal)
@@ -196,17 +195,10 @@ function probedPeers(image: MetadataImage, self: NodeId): NodeId[] {
   return peers.map(({ nodeId }) => nodeId).toArray()
 }
 
-function brokersOf(
-  { image, membership }: MetadataRuntime,
-  { congestion }: AppendAdmission,
-  clock: Clock,
-): ReplicaDependencies['brokers'] {
+function brokersOf({ image, membership }: MetadataRuntime): ReplicaDependencies['brokers'] {
   const { brokers } = image
   return {
-    // Congestion also makes the probes of an intact link time out.
-    isReachable: (id) =>
-      !membership.unreachablePeers.includes(id) ||
-      congestion.explainsDelayOf(id, clock.monotonic()),
+    isReachable: (id) => !membership.unreachablePeers.includes(id),
     shareHost: (a, b) => shareHost(image, a, b),
     impairmentOf: (id, directoryId) => impairmentOf(image, id, directoryId),
     epochOf: (id) => brokers.get(id)?.brokerEpoch,

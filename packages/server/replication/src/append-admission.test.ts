@@ -1,10 +1,9 @@
 import { SimulatedClock } from '@naru/fakes'
 import { isError } from '@naru/model'
-import type { PartitionLeader } from '@naru/partition'
+import { PartitionBacklog, type Reservation } from '@naru/partition'
 import * as fc from 'fast-check'
-import { describe, expect, it, vi } from 'vitest'
-import { AppendAdmission, type Reservation } from './append-admission.ts'
-import { PartitionBacklog } from './partition-backlog.ts'
+import { describe, expect, it } from 'vitest'
+import { AppendAdmission } from './append-admission.ts'
 
 const maxLagMs = 5_000
 
@@ -24,17 +23,21 @@ class Leader {
     minIsr = 2,
     catchingUp = [] as number[],
   } = {}) {
-    const isr = { members: [1, ...followers] }
-    const state = { nodeId: 1, isr, hasMinIsr: true, registration: { minIsr }, maxLagMs }
-    const core = { ...state, followers: new Map() } as unknown as PartitionLeader
-    const { admission, clock } = this
-    const feeds = catchingUp.map((nodeId) => ({ isCatchingUp: true, progress: { nodeId } }))
-    return { isr, core, backlog: new PartitionBacklog({ topicId, core, feeds, admission, clock }) }
+    const progress = catchingUp.map((nodeId) => [nodeId, { nodeId }] as const)
+    const core = {
+      registration: { minIsr },
+      maxLagMs,
+      followers: new Map(progress),
+      isCatchingUp: () => true,
+    }
+    const backlog = new PartitionBacklog(core as never, topicId, this.admission.links)
+    backlog.setFollowers(followers, this.clock.monotonic())
+    return { followers, backlog }
   }
 
   /** Starts a producer that writes to a new partition as fast as it is admitted. */
   produce(bytes: number, options?: Parameters<Leader['partition']>[0]): { bytes: number } {
-    const { isr, backlog } = this.partition(options)
+    const { followers, backlog } = this.partition(options)
     const total = { bytes: 0 }
     void (async () => {
       for (let offset = 1n; ; offset++) {
@@ -42,7 +45,7 @@ class Leader {
         if (isError(reservation)) return
         reservation.settle(offset)
         total.bytes += bytes
-        for (const nodeId of isr.members.slice(1))
+        for (const nodeId of followers)
           this.#send(nodeId, bytes, (nowMs) => backlog.onAcknowledgement(nodeId, offset, nowMs))
       }
     })()
@@ -57,7 +60,7 @@ class Leader {
   async copy(bytesPerMs: number, ms: number): Promise<void> {
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 50) {
       await this.run(50)
-      if (bytesPerMs > 0) this.admission.onCopied(3, 50 * bytesPerMs, this.clock.monotonic())
+      if (bytesPerMs > 0) this.admission.links.onCopied(3, 50 * bytesPerMs, this.clock.monotonic())
     }
   }
 
@@ -70,22 +73,6 @@ class Leader {
     this.clock.setTimer(link.idleAtMs - nowMs + 2, () => acknowledge(this.clock.monotonic()))
   }
 }
-
-it.each([
-  { speed: 400, nextOffset: 0n, isExcused: true },
-  { speed: 400, nextOffset: 1n, isExcused: false },
-  { speed: 50, nextOffset: 0n, isExcused: false },
-])('excuses a wait only for an unsent batch on a comparable link: %o', async (options) => {
-  const leader = new Leader(500, options.speed)
-  const { core, backlog } = leader.partition()
-  const progress = { logEndOffset: 0n, excuseLagUntil: vi.fn() }
-  Object.assign(core, { followers: new Map([[3, progress]]) })
-  backlog.reserve(1_000, leader.clock.monotonic()).settle(1n)
-  leader.produce(16_000)
-  await leader.run(6_000)
-  backlog.excuseQueueing(3, options.nextOffset, leader.clock.monotonic())
-  expect(progress.excuseLagUntil).toHaveBeenCalledTimes(Number(options.isExcused))
-})
 
 it('measures the time during which any batch waits', async () => {
   const leader = new Leader(2_000, 2_000)
@@ -177,15 +164,26 @@ describe('while a follower catches up', () => {
     expect(producer.bytes / 5_000).toBeGreaterThan(3_000)
   })
 
-  it('admits a quiet topic at once', async () => {
+  it('admits a quiet topic by the next copied frame', async () => {
     const leader = new Leader(6_000)
     leader.produce(1e6, behind)
     const { backlog } = leader.partition({ ...behind, topicId: 'quiet' })
     for (let count = 0; count < 100; count++) {
-      await leader.copy(3_000, 100)
-      const reservation = leader.admission.admit(backlog, 16_000, 1_000) as Reservation
-      expect(reservation).not.toBeInstanceOf(Promise)
+      const admitted = Promise.resolve(leader.admission.admit(backlog, 16_000, 1_000))
+      await leader.copy(3_000, 50)
+      await leader.run(1)
+      const reservation = (await Promise.race([admitted, undefined])) as Reservation
+      expect(reservation).toHaveProperty('settle')
       reservation.settle(undefined)
+    }
+  })
+
+  it('does not slow down a partition without an in-sync follower', async () => {
+    const leader = new Leader()
+    const { backlog } = leader.partition({ followers: [], catchingUp: [3], minIsr: 1 })
+    for (let count = 0; count < 100; count++) {
+      await leader.copy(400, 100)
+      expect(leader.admission.admit(backlog, 200_000, 1_000)).not.toBeInstanceOf(Promise)
     }
   })
 
@@ -199,7 +197,7 @@ describe('while a follower catches up', () => {
 })
 
 it('remembers the speed of a link while it is idle or carries only small batches', () => {
-  const link = new Leader().admission.linkTo(2)
+  const link = new Leader().admission.links.to(2)
   link.charge('bulk', 1e6, 0)
   link.onAcknowledged('bulk', 1e6, 100)
   const speed = link.speed(100)
@@ -223,26 +221,22 @@ it('leaves no charge behind, in any order of appends, rejections and ISR changes
   await fc.assert(
     fc.property(fc.array(events, { size: 'medium' }), (history) => {
       const leader = new Leader()
-      const { isr, backlog } = leader.partition()
+      const { backlog } = leader.partition()
       const reservations: Reservation[] = []
       let offset = 0n
-      const setIsr = (members: number[]) => {
-        isr.members = members
-        backlog.onIsrChanged()
-      }
       const actions = {
         reserve: () => reservations.push(backlog.reserve(100, 0)),
         append: () => reservations.shift()?.settle(++offset),
         reject: () => reservations.pop()?.settle(undefined),
         ack: () => backlog.onAcknowledgement(3, offset, 0),
-        shrink: () => setIsr([1, 2]),
-        expand: () => setIsr([1, 2, 3]),
-        close: () => backlog.close(),
+        shrink: () => backlog.setFollowers([2], 0),
+        expand: () => backlog.setFollowers([2, 3], 0),
+        close: () => backlog.close(0),
       }
       for (const event of history) actions[event]()
       while (reservations.length > 0) actions.append()
       actions.ack()
-      expect(leader.admission.linkTo(3).silentMs(1_000)).toBe(0)
+      expect(leader.admission.links.to(3).isStalled(1_000)).toBe(false)
     }),
   )
 })

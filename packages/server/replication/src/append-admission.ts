@@ -14,36 +14,19 @@
  * Invariant: the batches of a partition are admitted in arrival order.
  */
 import type { Clock, Timer } from '@naru/base'
-import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
-import { CatchUpLink } from './catch-up-link.ts'
-import { CongestionDetector } from './congestion-detector.ts'
-import { FollowerLink } from './follower-link.ts'
+import { kafkaErrors, type Result, type TopicId } from '@naru/model'
+import {
+  type FollowerLink,
+  FollowerLinks,
+  type PartitionBacklog,
+  type Reservation,
+} from '@naru/partition'
 
-/** How long a full backlog takes to replicate. Half of it must cover a round trip and a flush. */
-const maxTargetDelayMs = 1_000
 /** Budgets, speeds and deadlines change with time alone, so waiting batches are also polled. */
 const pollIntervalMs = 50
 
-/** Room on the links for one batch. */
-export interface Reservation {
-  /** Must be called once, with the batch's end offset, or with undefined if it was rejected. */
-  settle(endOffset: bigint | undefined): void
-}
-
-export interface AdmittedPartition {
-  readonly topicId: TopicId
-  /** Whether the leader epoch has ended. */
-  readonly isClosed: boolean
-  /** The links to the in-sync followers. */
-  readonly links: readonly FollowerLink[]
-  pacingLinks(nowMs: number): readonly FollowerLink[]
-  /** The links to the followers that are catching up, and fast enough to be waited for. */
-  pacingCatchUps(nowMs: number): readonly FollowerLink[]
-  reserve(bytes: number, nowMs: number): Reservation
-}
-
 interface Waiter {
-  readonly partition: AdmittedPartition
+  readonly partition: PartitionBacklog
   readonly bytes: number
   /** Where the batch ends on the scale of fair queuing. */
   readonly endPosition: number
@@ -57,27 +40,23 @@ const overloaded = kafkaErrors.NOT_ENOUGH_REPLICAS.withMessage(
 )
 
 export class AppendAdmission {
-  readonly congestion = new CongestionDetector()
+  readonly links: FollowerLinks
   readonly #clock: Clock
-  readonly #targetDelayMs: number
-  readonly #links = new Map<NodeId, FollowerLink>()
-  readonly #catchUps = new Map<NodeId, CatchUpLink>()
   #waiters: Waiter[] = []
   /** Where the earliest waiting batch starts, and thus the first batch of another topic. */
   #position = 0
   /** Where the latest batch of each topic ends, if that is beyond `#position`. */
   readonly #endPositions = new Map<TopicId, number>()
-  /** The partitions and links for which a batch waits, and later ones must queue. */
-  #contended = new Set<AdmittedPartition | FollowerLink>()
+  /** The partitions, links and catch-ups for which a batch waits, and later ones must queue. */
+  #contended = new Set<object>()
   #pollTimer: Timer | undefined
   #isScheduled = false
   #pacedMs = 0
-  #pacedUpdatedMs = 0
 
   /** `maxLagMs`: `replica.lag.time.max.ms`. */
   constructor(clock: Clock, maxLagMs: number) {
     this.#clock = clock
-    this.#targetDelayMs = Math.min(maxTargetDelayMs, maxLagMs / 5)
+    this.links = new FollowerLinks(maxLagMs, () => this.#wake())
   }
 
   /** The total time during which at least one batch was waiting. */
@@ -85,33 +64,12 @@ export class AppendAdmission {
     return this.#pacedMs
   }
 
-  /** A link outlasts its streams, so that producers are also paced while a follower reconnects. */
-  linkTo(nodeId: NodeId): FollowerLink {
-    const link = this.#links.get(nodeId) ?? new FollowerLink(this.#targetDelayMs)
-    this.#links.set(nodeId, link)
-    return link
-  }
-
-  catchUpLinkTo(nodeId: NodeId): CatchUpLink {
-    const link = this.#catchUps.get(nodeId) ?? new CatchUpLink(this.#targetDelayMs)
-    this.#catchUps.set(nodeId, link)
-    return link
-  }
-
-  /** Called when records are sent to a follower that is catching up. */
-  onCopied(nodeId: NodeId, bytes: number, nowMs: number): void {
-    const link = this.catchUpLinkTo(nodeId)
-    const wasFull = !link.hasRoom(nowMs)
-    link.onCopied(bytes, nowMs)
-    if (wasFull && link.hasRoom(nowMs)) this.wake()
-  }
-
   /**
    * Reserves room for a batch, and returns a promise only if it has to wait. The wait fails with
    * NOT_ENOUGH_REPLICAS after `maxWaitMs`, and with NOT_LEADER_OR_FOLLOWER if the epoch ends.
    */
   admit(
-    partition: AdmittedPartition,
+    partition: PartitionBacklog,
     bytes: number,
     maxWaitMs: number,
   ): Reservation | Promise<Result<Reservation>> {
@@ -127,7 +85,7 @@ export class AppendAdmission {
   }
 
   /** Reconsiders the waiting batches at the end of the event-loop tick. */
-  wake(): void {
+  #wake(): void {
     if (this.#isScheduled || this.#waiters.length === 0) return
     this.#isScheduled = true
     this.#clock.setImmediate(() => {
@@ -136,14 +94,16 @@ export class AppendAdmission {
     })
   }
 
-  #fits(partition: AdmittedPartition, bytes: number, nowMs: number): boolean {
+  #fits(partition: PartitionBacklog, bytes: number, nowMs: number): boolean {
     if (this.#contended.has(partition)) return false
+    const contended = this.#contended
+    if (partition.pacingCatchUps(nowMs).some((it) => contended.has(it) || !it.allows(bytes)))
+      return false
     const fits = (link: FollowerLink) =>
-      (link.hasRoom(nowMs) && !this.#contended.has(link)) ||
+      (link.hasRoom(nowMs) && !contended.has(link)) ||
       link.isWithinShare(partition.topicId, bytes, nowMs)
-    if (!partition.pacingCatchUps(nowMs).every(fits)) return false
     // The first test spares a broker with idle links the comparison of their speeds.
-    return partition.links.every(fits) || partition.pacingLinks(nowMs).every(fits)
+    return partition.inSyncLinks.every(fits) || partition.pacingLinks(nowMs).every(fits)
   }
 
   /**
@@ -152,22 +112,21 @@ export class AppendAdmission {
    * a catch-up, it must not hold up the partitions whose followers are all in sync.
    */
   #enqueue(waiter: Waiter, nowMs: number): void {
-    const { partition } = waiter
+    const { partition, bytes } = waiter
     this.#waiters.push(waiter)
-    this.#pollTimer ??= this.#clock.setTimer(pollIntervalMs, () => this.wake())
+    this.#pollTimer ??= this.#clock.setTimer(pollIntervalMs, () => this.#wake())
     if (this.#contended.has(partition)) return
     this.#contended.add(partition)
     const catchUps = partition.pacingCatchUps(nowMs)
-    for (const link of catchUps) this.#contended.add(link)
-    if (catchUps.some((link) => !link.hasRoom(nowMs))) return
+    for (const catchUp of catchUps) this.#contended.add(catchUp)
+    if (catchUps.some((catchUp) => !catchUp.allows(bytes))) return
     for (const link of partition.pacingLinks(nowMs)) this.#contended.add(link)
   }
 
   /** Must precede each change of `#waiters`. */
   #recordPacing(nowMs: number): void {
-    if (this.#waiters.length > 0) this.#pacedMs += nowMs - this.#pacedUpdatedMs
-    this.#pacedUpdatedMs = nowMs
-    this.congestion.onPaced(nowMs)
+    if (this.#waiters.length > 0) this.#pacedMs += nowMs - this.links.lastPacedMs
+    this.links.lastPacedMs = nowMs
   }
 
   #admitWaiting(): void {

@@ -44,7 +44,15 @@ function feedOf(
   state: { isReading?: boolean; isAwaited?: boolean } = {},
 ): FollowerFeed {
   const leaderReplica = { isThrottled: true }
-  const feed = { id, leaderReplica, hasMore: true, isReading: false, isAwaited: false, ...state }
+  const feed = {
+    id,
+    leaderReplica,
+    progress: {},
+    hasMore: true,
+    isReading: false,
+    isAwaited: false,
+    ...state,
+  }
   return feed as unknown as FollowerFeed
 }
 
@@ -166,7 +174,7 @@ it('marks a feed as throttled while the leader or the follower limits it', () =>
   const feed = feedOf(1)
   const isThrottled = () => {
     limits.allowedBytes(feed, frameBytes)
-    return feed.isThrottled
+    return feed.progress.isThrottled
   }
   expect(isThrottled()).toBe(true)
   feed.leaderReplica.isThrottled = false

@@ -26,8 +26,8 @@ export class FeedLimits {
   allowedBytes(feed: FollowerFeed, maxBytes: number): number {
     const { isThrottled } = feed.leaderReplica
     const credit = this.#credits.get(feed.id)
-    feed.isThrottled = isThrottled || credit !== undefined
-    if (!feed.isThrottled || feed.isAwaited || !feed.hasMore) {
+    feed.progress.isThrottled = isThrottled || credit !== undefined
+    if (!feed.progress.isThrottled || feed.isAwaited || !feed.hasMore) {
       this.#release(feed)
       return maxBytes
     }

@@ -5,6 +5,7 @@ const feedOf = (topicId: string, trafficClass: TrafficClass = 'live') => ({
   topicId,
   trafficClass,
   hasFragments: false,
+  distance: 0,
 })
 type Feed = ReturnType<typeof feedOf>
 
@@ -35,6 +36,14 @@ it('gives a catch-up half of a busy link while producers wait for it', () => {
   const { queue, run } = queueOf([feedOf('copy', 'catchUp'), feedOf('live')])
   queue.isCatchUpUrgent = true
   expect(run(100).filter((topic) => topic === 'copy')).toHaveLength(50)
+})
+
+it('copies the partition that is nearest to its end first', () => {
+  const feeds = [300, 5, 40].map((distance) => ({ ...feedOf(`${distance}`, 'catchUp'), distance }))
+  const { queue, run } = queueOf(feeds)
+  expect(run(3)).toEqual(['5', '5', '5'])
+  queue.delete(feeds[1]!)
+  expect(run(2)).toEqual(['40', '40'])
 })
 
 it('divides a link among topics, not partitions', () => {

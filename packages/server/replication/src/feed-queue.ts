@@ -2,10 +2,12 @@
  * Decides which feed of a stream sends next.
  *
  * A feed has one of two *traffic classes*: `live` if the high watermark waits for its follower, and
- * otherwise `catchUp`. Live feeds go first, but leave the others a fifth of the bytes. Within a
- * class, topics take turns, so a topic gains nothing by having many partitions.
+ * otherwise `catchUp`. Live feeds go first, but leave the others a fifth of the bytes. Live
+ * topics take turns, so that one gains nothing by having many partitions. Of the catch-ups, the
+ * one nearest to its end goes first.
  */
 import type { TopicId } from '@naru/model'
+import { type Distant, NearestFirst } from './nearest-first.ts'
 
 export type TrafficClass = 'live' | 'catchUp'
 
@@ -22,7 +24,7 @@ const liveWeight = 4
  */
 const maxConsecutiveBytes = 1 << 20
 
-export interface QueuedFeed {
+export interface QueuedFeed extends Distant {
   readonly topicId: TopicId
   readonly trafficClass: TrafficClass
   /** Whether the feed has sent some fragments of its records, but not the last. */
@@ -32,9 +34,9 @@ export interface QueuedFeed {
 export class FeedQueue<Feed extends QueuedFeed> {
   /** Maintained by the feeds. */
   readonly unacknowledgedBytes: Record<TrafficClass, number> = { live: 0, catchUp: 0 }
-  /** Whether producers may be waiting for the catch-ups, which then get half of the bytes. */
+  /** Whether the catch-ups race their producers, and so get half of the bytes. */
   isCatchUpUrgent = false
-  readonly #rotations = { live: new TopicRotation<Feed>(), catchUp: new TopicRotation<Feed>() }
+  readonly #classes = { live: new TopicRotation<Feed>(), catchUp: new NearestFirst<Feed>() }
   /** The feeds with fragments, and the bytes that each has sent from its current place. */
   readonly #fragmented = new Map<Feed, number>()
   /** While this is positive, the catch-up class goes first. */
@@ -48,13 +50,13 @@ export class FeedQueue<Feed extends QueuedFeed> {
   /** Queues a feed. A queued one keeps its place, unless its class has changed. */
   add(feed: Feed): void {
     const { trafficClass } = feed
-    this.#rotations[trafficClass === 'live' ? 'catchUp' : 'live'].delete(feed)
-    this.#rotations[trafficClass].add(feed)
+    this.#classes[trafficClass === 'live' ? 'catchUp' : 'live'].delete(feed)
+    this.#classes[trafficClass].add(feed)
   }
 
   delete(feed: Feed): void {
-    this.#rotations.live.delete(feed)
-    this.#rotations.catchUp.delete(feed)
+    this.#classes.live.delete(feed)
+    this.#classes.catchUp.delete(feed)
     this.#fragmented.delete(feed)
   }
 
@@ -63,7 +65,7 @@ export class FeedQueue<Feed extends QueuedFeed> {
     const isLive = this.#maySend('live') && !(this.#owedBytes > 0 && this.#maySend('catchUp'))
     const trafficClass = isLive ? 'live' : 'catchUp'
     if (this.#isFull(trafficClass)) return this.#fragmentedIn(trafficClass)
-    return this.#rotations[trafficClass].isEmpty ? undefined : this.#rotations[trafficClass].next()
+    return this.#classes[trafficClass].isEmpty ? undefined : this.#classes[trafficClass].next()
   }
 
   /** Records that a feed has sent `bytes`. It stays queued if it has fragments, or `isReady`. */
@@ -77,13 +79,13 @@ export class FeedQueue<Feed extends QueuedFeed> {
     if (feed.hasFragments) this.#fragmented.set(feed, keepsPlace ? sentBytes : 0)
     else this.#fragmented.delete(feed)
     this.add(feed)
-    if (!keepsPlace) this.#rotations[feed.trafficClass].moveToBack(feed)
+    if (!keepsPlace) this.#classes.live.moveToBack(feed)
   }
 
   #maySend(trafficClass: TrafficClass): boolean {
     return this.#isFull(trafficClass)
       ? this.#fragmentedIn(trafficClass) !== undefined
-      : !this.#rotations[trafficClass].isEmpty
+      : !this.#classes[trafficClass].isEmpty
   }
 
   #isFull(trafficClass: TrafficClass): boolean {
@@ -93,7 +95,7 @@ export class FeedQueue<Feed extends QueuedFeed> {
   /** A full class must still complete its fragments, or the follower could not acknowledge them. */
   #fragmentedIn(trafficClass: TrafficClass): Feed | undefined {
     for (const feed of this.#fragmented.keys())
-      if (this.#rotations[trafficClass].has(feed)) return feed
+      if (this.#classes[trafficClass].has(feed)) return feed
     return undefined
   }
 }

@@ -12,9 +12,9 @@ import { LogDirectoryError } from '@naru/log'
 import { type KafkaError, kafkaErrors, type TopicId } from '@naru/model'
 import type { FollowerProgress } from '@naru/partition'
 import { endOffsetOf, fillerBatch, readBatchHeader } from '@naru/records'
+import { takeFragment } from '@naru/rpc/flow'
 import type { Acknowledgement, OutgoingBatches } from '@naru/rpc/replication'
 import { maxUnacknowledgedBytes, type QueuedFeed, type TrafficClass } from './feed-queue.ts'
-import { takeFragment } from './fragments.ts'
 import type { Feed, LeaderReplica } from './leader-replica.ts'
 
 /** A larger batch counts as this many bytes, so that it cannot fill its class alone. */
@@ -44,8 +44,6 @@ export class FollowerFeed implements Feed, QueuedFeed {
   readonly id: number
   readonly leaderReplica: LeaderReplica
   readonly progress: FollowerProgress
-  /** Whether a throttle of the leader or the follower applies. `FeedLimits` maintains it. */
-  isThrottled = false
   readonly #events: FeedEvents
   #nextOffset: bigint
   #sentHighWatermark: bigint
@@ -100,8 +98,8 @@ export class FollowerFeed implements Feed, QueuedFeed {
     return this.leaderReplica.core.isAwaited(this.progress)
   }
 
-  get isCatchingUp(): boolean {
-    return !this.isThrottled && this.leaderReplica.core.isCatchingUp(this.progress)
+  get distance(): number {
+    return this.isAwaited ? 0 : Number(this.leaderReplica.core.logEndOffset - this.#nextOffset)
   }
 
   /** Whether a disk read is in flight. `ready` is called when it completes. */
@@ -147,6 +145,7 @@ export class FollowerFeed implements Feed, QueuedFeed {
   /** Returns a message with up to `maxBytes` of the loaded batches, unless nothing is new. */
   take(maxBytes: number): OutgoingBatches | undefined {
     const records = takeFragment(this.#unsent, maxBytes)
+    if (!this.hasFragments) this.progress.sentOffset = this.#nextOffset
     const { highWatermark, logStartOffset } = this.leaderReplica.core
     const hasNewOffsets =
       highWatermark !== this.#sentHighWatermark || logStartOffset !== this.#sentStartOffset

@@ -1,4 +1,4 @@
-export { AppendAdmission, type Reservation } from './append-admission.ts'
+export { AppendAdmission } from './append-admission.ts'
 export { ByteQuota } from './byte-quota.ts'
 export { ContactMonitor, type ContactView } from './contact-monitor.ts'
 export { FollowerReplica, type StartState } from './follower-replica.ts'

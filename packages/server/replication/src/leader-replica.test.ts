@@ -22,9 +22,12 @@ const registration = {
 function createLeader(start = 0n): LeaderReplica {
   const offset = { logEndOffset: start, confirmedOffset: start }
   const clock = new SimulatedClock()
+  const admission = new AppendAdmission(clock, 5_000)
   return new LeaderReplica({
     core: new PartitionLeader({
       nodeId: 1,
+      topicId: 't',
+      links: admission.links,
       registration,
       maxLagMs: 5_000,
       nowMs: 0,
@@ -39,8 +42,7 @@ function createLeader(start = 0n): LeaderReplica {
     }),
     log: { ...offset, flushMode: 'ack' } as Log,
     clock,
-    topicId: 't',
-    admission: new AppendAdmission(clock, 5_000),
+    admission,
     epochs: new LeaderEpochs(),
     recentBytes: new BatchCacheBudget(0),
     onMoved() {},

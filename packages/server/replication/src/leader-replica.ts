@@ -18,17 +18,17 @@ import {
   type PartitionLeader,
   type PartitionRegistration,
   type ReplicaOffsets,
+  type Reservation,
   type SubscriptionRequest,
   type SubscriptionResult,
 } from '@naru/partition'
 import type { BatchHeader } from '@naru/records'
-import type { AppendAdmission, Reservation } from './append-admission.ts'
+import type { AppendAdmission } from './append-admission.ts'
 import { OffsetWaiters, type WaitCallback } from './offset-waiters.ts'
-import { type PacingFeed, PartitionBacklog } from './partition-backlog.ts'
 import { type BatchCacheBudget, RecentBatches } from './recent-batches.ts'
 
 /** A follower that receives the appended batches. */
-export interface Feed extends PacingFeed {
+export interface Feed {
   /** The next offset to send. */
   readonly nextOffset: bigint
   readonly progress: FollowerProgress
@@ -40,7 +40,6 @@ export interface Feed extends PacingFeed {
 }
 
 export interface LeaderReplicaOptions {
-  readonly topicId: TopicId
   readonly core: PartitionLeader
   readonly contact?: ClusterContact | undefined
   readonly log: Log
@@ -70,18 +69,16 @@ export class LeaderReplica {
   readonly #writeWaiters: OffsetWaiters
   readonly #deletionWaiters: OffsetWaiters
   readonly #acks: LeaderAcks
-  readonly #backlog: PartitionBacklog
   /** The durable log start offset after the latest deletion. */
   #deletedOffset = 0n
   #isClosed = false
 
   constructor(options: LeaderReplicaOptions) {
-    this.topicId = options.topicId
+    this.topicId = options.core.backlog.topicId
     this.core = options.core
     this.log = options.log
     this.#options = options
     this.recent = new RecentBatches(options.recentBytes)
-    this.#backlog = new PartitionBacklog({ ...options, feeds: this.#feeds })
     this.#commitWaiters = new OffsetWaiters(options.clock)
     this.#writeWaiters = new OffsetWaiters(options.clock)
     this.#deletionWaiters = new OffsetWaiters(options.clock)
@@ -98,7 +95,7 @@ export class LeaderReplica {
 
   /** Reserves room on the links for an acks=all batch. See {@link AppendAdmission.admit}. */
   admit(bytes: number, maxWaitMs: number): Reservation | Promise<Result<Reservation>> {
-    return this.#options.admission.admit(this.#backlog, bytes, maxWaitMs)
+    return this.#options.admission.admit(this.core.backlog, bytes, maxWaitMs)
   }
 
   /** Called after a batch is appended to the log. */
@@ -196,31 +193,22 @@ export class LeaderReplica {
   }
 
   onAcknowledgement(progress: FollowerProgress, offsets: ReplicaOffsets): void {
-    const nowMs = this.#nowMs()
-    this.#backlog.onAcknowledgement(progress.nodeId, offsets.logEndOffset, nowMs)
-    this.#afterUpdate(this.core.updateFollowerOffsets(progress, offsets, nowMs))
+    this.#afterUpdate(this.core.updateFollowerOffsets(progress, offsets, this.#nowMs()))
   }
 
   onFollowerDisconnected(progress: FollowerProgress): void {
     if (this.core.followers.get(progress.nodeId) !== progress) return
-    // A follower replaces a stream that has stalled, and congestion delays the new one too.
-    if (this.#options.admission.congestion.explainsDelayOf(progress.nodeId, this.#nowMs())) return
-    this.core.markDisconnected(progress.nodeId)
+    this.core.markDisconnected(progress.nodeId, this.#nowMs())
     this.#maybePropose()
   }
 
   updateRegistration(registration: PartitionRegistration): void {
     const hasAdvanced = this.core.updateRegistration(registration, this.#nowMs())
     if (!this.core.hasMinIsr) this.#commitWaiters.fail(kafkaErrors.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
-    this.#backlog.onIsrChanged()
     this.#afterUpdate(hasAdvanced)
   }
 
   tick(): void {
-    this.#backlog.excuseTransferTime()
-    this.#backlog.excuseCongestion(this.#nowMs())
-    for (const { progress, nextOffset } of this.#feeds)
-      this.#backlog.excuseQueueing(progress.nodeId, nextOffset, this.#nowMs())
     this.#acks.tick(this.#nowMs())
     this.#afterUpdate(this.core.tick(this.#nowMs()))
   }
@@ -247,7 +235,7 @@ export class LeaderReplica {
     this.#commitWaiters.fail(error)
     this.#writeWaiters.fail(error)
     this.#deletionWaiters.fail(error)
-    this.#backlog.close()
+    this.core.backlog.close(this.#nowMs())
     for (const feed of [...this.#feeds]) feed.onLeadershipEnd()
     this.#feeds.clear()
     this.recent.clear()

@@ -13,6 +13,8 @@ import {
   TransientSet,
 } from '@naru/base'
 import type { LogDirectory } from '@naru/log'
+import { maxBatchBytes } from '@naru/model'
+import { FragmentBuffers } from '@naru/rpc/flow'
 import type {
   Acknowledgement,
   Batches,
@@ -22,7 +24,6 @@ import type {
 } from '@naru/rpc/replication'
 import { maxUnacknowledgedBytes } from './feed-queue.ts'
 import { CorruptBatchError, type FollowerReplica, type LeaderLink } from './follower-replica.ts'
-import { FragmentBuffers } from './fragments.ts'
 import type { StreamProgress } from './link-probes.ts'
 import { ReplicaCredits } from './replica-credits.ts'
 import type { BrokerIdentity } from './serving-stream.ts'
@@ -77,7 +78,7 @@ export class LeaderStream implements LeaderLink, StreamProgress {
   #receivedFrames = 0
   /** The receipts that the leader has requested, and that have yet to be sent. */
   #receipts: number[] = []
-  readonly #fragments = new FragmentBuffers<FollowerReplica>()
+  readonly #fragments = new FragmentBuffers<FollowerReplica>(maxBatchBytes)
   readonly #toResubscribe: ByDirectory = new Map()
   #resubscribeTimer: Timer | undefined
   #subscriptions: Subscription[] = []
@@ -279,8 +280,11 @@ export class LeaderStream implements LeaderLink, StreamProgress {
     const replica = this.#byId.get(message.id)
     if (replica?.id !== message.id) return
     try {
-      const batches = this.#fragments.join(replica, message)
-      if (batches !== undefined) this.#append(replica, batches)
+      const { records: part, isFragment } = message
+      // A high watermark update may arrive between two fragments.
+      const records = part.length === 0 ? part : this.#fragments.join(replica, part, !isFragment)
+      if (records === undefined) return
+      this.#append(replica, records === part ? message : { ...message, records })
     } catch (error) {
       const isCorrupt = error instanceof CorruptBatchError || error instanceof DecodeError
       if (!isCorrupt) throw error

@@ -1,7 +1,7 @@
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedNetwork } from '@naru/fakes'
+import { FollowerLinks } from '@naru/partition'
 import { expect, it } from 'vitest'
-import { AppendAdmission } from './append-admission.ts'
 import { LinkProbes, linkProbeTickMs } from './link-probes.ts'
 import { ReplicationServer } from './replication-server.ts'
 import { Throttle } from './throttle.ts'
@@ -19,7 +19,7 @@ async function setUp() {
       self: () => ({ clusterId: 'c', nodeId, brokerEpoch: 1n, incarnationId: 'i' }),
       replicas: { leaderReplica: () => undefined },
       throttle: new Throttle(clock),
-      admission: new AppendAdmission(clock, 5_000),
+      links: new FollowerLinks(5_000),
     })
     const address = addressOf(nodeId)
     const host = network.start(address.host).network

@@ -35,7 +35,7 @@ function setup(max: number) {
 
 /** The feed of a lagging follower. */
 function feed(): FollowerFeed & State {
-  return { mustRead: true, hasOutstandingRead: false } as State as FollowerFeed & State
+  return { mustRead: true, distance: 0, hasOutstandingRead: false } as State as FollowerFeed & State
 }
 
 function startRead(scheduler: ReadScheduler, target: FollowerFeed & State): boolean {

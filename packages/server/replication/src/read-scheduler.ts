@@ -5,6 +5,7 @@
  */
 import type { Clock } from '@naru/base'
 import type { FollowerFeed } from './follower-feed.ts'
+import { NearestFirst } from './nearest-first.ts'
 
 /** Reads pause for 1 ms per this many bytes. */
 const bytesPerPauseMs = 512 << 10
@@ -15,8 +16,7 @@ export class ReadScheduler {
   readonly #onAdmit: (feed: FollowerFeed) => void
   /** Feeds that hold a slot: admitted, reading, or buffering an unsent read. */
   readonly #active = new Set<FollowerFeed>()
-  /** In FIFO order. */
-  readonly #waiting = new Set<FollowerFeed>()
+  readonly #waiting = new NearestFirst<FollowerFeed>()
   #bytesSincePause = 0
   #isPaused = false
 
@@ -68,8 +68,8 @@ export class ReadScheduler {
   }
 
   #admitWaiting(): void {
-    for (const feed of this.#waiting) {
-      if (!this.#hasFreeSlot) return
+    while (this.#hasFreeSlot && !this.#waiting.isEmpty) {
+      const feed = this.#waiting.next()
       this.#waiting.delete(feed)
       this.#active.add(feed)
       this.#onAdmit(feed)

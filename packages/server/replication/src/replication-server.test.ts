@@ -1,6 +1,6 @@
 import type { Clock, Logger, MessageStream } from '@naru/base'
+import { FollowerLinks } from '@naru/partition'
 import { expect, it } from 'vitest'
-import { AppendAdmission } from './append-admission.ts'
 import { ReplicationServer } from './replication-server.ts'
 import { Throttle } from './throttle.ts'
 
@@ -16,7 +16,7 @@ function setUp(count: number) {
     logger: {} as Logger,
     self: () => leader,
     replicas: { leaderReplica: (_, partition) => void lookups.push(partition) },
-    admission: new AppendAdmission({} as Clock, 5_000),
+    links: new FollowerLinks(5_000),
     throttle: new Throttle(clock as unknown as Clock),
   })
   let events!: Parameters<MessageStream['handle']>[0]

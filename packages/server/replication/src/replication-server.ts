@@ -1,6 +1,6 @@
 /** Serves inbound replication streams from follower brokers. */
 import type { Clock, Logger, MessageStream } from '@naru/base'
-import type { AppendAdmission } from './append-admission.ts'
+import type { FollowerLinks } from '@naru/partition'
 import type { PartitionId } from './deferred-subscriptions.ts'
 import type { StreamProgress } from './link-probes.ts'
 import { type BrokerIdentity, type LeaderLookup, ServingStream } from './serving-stream.ts'
@@ -13,7 +13,7 @@ export interface ReplicationServerOptions {
   readonly replicas: LeaderLookup
   /** The leader replication quota, shared across all streams. */
   readonly throttle: Throttle
-  readonly admission: AppendAdmission
+  readonly links: FollowerLinks
 }
 
 export class ReplicationServer {
@@ -31,14 +31,14 @@ export class ReplicationServer {
   }
 
   accept(stream: MessageStream): void {
-    const { clock, logger, self, replicas, throttle, admission } = this.#options
+    const { clock, logger, self, replicas, throttle, links } = this.#options
     const serving: ServingStream = new ServingStream({
       stream,
       clock,
       self,
       replicas,
       throttle,
-      admission,
+      links,
       onHandshake: (current) => this.#replaceEarlier(current),
       onClosed: (closed) => this.#streams.delete(closed),
       onViolation: (reason) => logger.error('replication-violation', { reason }),

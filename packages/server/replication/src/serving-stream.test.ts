@@ -1,7 +1,7 @@
 import type { MessageStream } from '@naru/base'
+import { FollowerLinks } from '@naru/partition'
 import type { OutgoingLeaderFrame } from '@naru/rpc/replication'
 import { expect, it } from 'vitest'
-import { AppendAdmission } from './append-admission.ts'
 import type { Feed, LeaderReplica } from './leader-replica.ts'
 import { ServingStream } from './serving-stream.ts'
 import { Throttle } from './throttle.ts'
@@ -86,7 +86,7 @@ class Harness {
       self: () => leader,
       replicas: { leaderReplica },
       throttle: new Throttle(clock),
-      admission: new AppendAdmission(clock, 5_000),
+      links: new FollowerLinks(5_000),
       onHandshake() {},
       onClosed() {},
       onViolation(reason) {

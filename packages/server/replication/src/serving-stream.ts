@@ -2,11 +2,13 @@
  * The leader's end of a replication stream, which carries all partitions that one other broker
  * follows. That broker subscribes to each partition, which creates a feed (follower-feed.ts). This
  * class collects the batches of the feeds into messages (*frames*), and passes the follower's
- * acknowledgements back to them. send-window.ts decides when a frame is sent, and feed-queue.ts
+ * acknowledgements back to them. `SendWindow` decides when a frame is sent, and feed-queue.ts
  * whose batches it carries.
  */
 import { type Clock, type MessageStream, type Timer, TransientSet } from '@naru/base'
 import { isError, type KafkaError, type TopicId } from '@naru/model'
+import type { FollowerLinks } from '@naru/partition'
+import { SendWindow } from '@naru/rpc/flow'
 import type {
   Acknowledgement,
   Credit,
@@ -17,7 +19,6 @@ import type {
   OutgoingBatches,
   Subscription,
 } from '@naru/rpc/replication'
-import type { AppendAdmission } from './append-admission.ts'
 import { DeferredSubscriptions, type PartitionId } from './deferred-subscriptions.ts'
 import { FeedLimits } from './feed-limits.ts'
 import { FeedQueue, type TrafficClass } from './feed-queue.ts'
@@ -25,7 +26,6 @@ import { type FeedEvents, FollowerFeed } from './follower-feed.ts'
 import type { LeaderReplica } from './leader-replica.ts'
 import type { StreamProgress } from './link-probes.ts'
 import { ReadScheduler } from './read-scheduler.ts'
-import { SendWindow } from './send-window.ts'
 import type { Throttle } from './throttle.ts'
 
 export type BrokerIdentity = Omit<Handshake, 'expectedNodeId'>
@@ -58,7 +58,7 @@ export interface ServingStreamOptions {
   readonly self: () => BrokerIdentity
   readonly replicas: LeaderLookup
   readonly throttle: Throttle
-  readonly admission: AppendAdmission
+  readonly links: FollowerLinks
   /** Called after a valid handshake, and after each probe. */
   readonly onHandshake: (stream: ServingStream) => void
   readonly onClosed: (stream: ServingStream) => void
@@ -182,16 +182,16 @@ export class ServingStream implements StreamProgress {
 
   /** Closes the stream and returns false if no receipt was requested. */
   #handleReceipt(arrivalMs: number): boolean {
-    const { clock, admission, onViolation } = this.#options
+    const { clock, links, onViolation } = this.#options
     const nowMs = clock.monotonic()
-    admission.congestion.onReceipt(this.peer, this.#window?.oldestRequestMs ?? nowMs, nowMs)
+    const requestedMs = this.#window?.oldestRequestMs ?? nowMs
     const bytes = this.#window?.onReceipt(arrivalMs, nowMs)
     if (bytes === undefined) {
       onViolation(`Node ${this.nodeId} sent more receipts than were requested`)
       this.reset()
       return false
     }
-    admission.linkTo(this.peer).onReceipt(bytes, nowMs)
+    links.to(this.peer).onReceipt(bytes, requestedMs, nowMs)
     this.#progress++
     return true
   }
@@ -390,8 +390,8 @@ export class ServingStream implements StreamProgress {
     if (!this.#maySendRecords(nowMs)) return { batches, bytes }
     const fragmentBytes = this.#window?.fragmentBytes ?? Number.POSITIVE_INFINITY
     const frameBytes = Math.min(fragmentBytes, maxFrameBytes)
-    const { admission } = this.#options
-    this.#ready.isCatchUpUrgent = admission.catchUpLinkTo(this.peer).isLimiting(nowMs)
+    const { links } = this.#options
+    this.#ready.isCatchUpUrgent = links.to(this.peer).catchUp.isUrgent
     let copiedBytes = 0
     while (bytes < frameBytes) {
       const feed = this.#ready.next()
@@ -402,11 +402,11 @@ export class ServingStream implements StreamProgress {
       for (const buffer of message?.records ?? []) bytes += buffer.length
       this.#ready.endTurn(feed, bytes - before, bytes > before && feed.hasMore)
       if (message === undefined) continue
-      if (feed.isCatchingUp) copiedBytes += bytes - before
+      if (feed.leaderReplica.core.isCatchingUp(feed.progress)) copiedBytes += bytes - before
       this.#offsetUpdates.delete(feed)
       batches.push(message)
     }
-    if (copiedBytes > 0) admission.onCopied(this.peer, copiedBytes, nowMs)
+    if (copiedBytes > 0) links.onCopied(this.peer, copiedBytes, nowMs)
     const batchCount = batches.reduce((count, { records }) => count + records.length, 0)
     if (batchCount > 0) this.#singleBatchFrames = batchCount === 1 ? this.#singleBatchFrames + 1 : 0
     return { batches, bytes }

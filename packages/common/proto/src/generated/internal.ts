@@ -104,6 +104,7 @@ export interface Flow {
   readonly receivedBytes: number
   readonly fragments: readonly Fragment[]
   readonly queuedResults: readonly number[]
+  readonly receiptMs: number
 }
 
 export interface FollowerFrame {

@@ -4,6 +4,7 @@ import type { PartitionRegistration } from '../cluster-state.ts'
 import type { FollowerProgress, ReplicaOffsets } from '../follower-progress.ts'
 import type { IsrProposal } from '../isr-state.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
+import { FollowerLinks } from '../links/follower-links.ts'
 import { PartitionLeader } from '../partition-leader.ts'
 import type { SubscriptionRequest, SubscriptionResult } from '../subscription.ts'
 
@@ -26,6 +27,7 @@ export function offsets(logEndOffset: bigint, flushedOffset = logEndOffset): Rep
 
 export class TestLeader {
   readonly leader: PartitionLeader
+  readonly links = new FollowerLinks(maxLagMs)
   readonly epochs = new LeaderEpochs()
   readonly brokerEpochs = new Map<NodeId, bigint>([
     [1, 101n],
@@ -50,6 +52,8 @@ export class TestLeader {
     this.epochs.assign(registration.leaderEpoch, endOffset)
     this.leader = new PartitionLeader({
       nodeId: 1,
+      topicId: 't',
+      links: this.links,
       registration,
       offsets: { logStartOffset: startOffset, highWatermark, logEndOffset: endOffset },
       brokers: {

@@ -248,8 +248,10 @@ export class PeerLink {
 
   #takeFlow(): Flow | undefined {
     if (this.#sender === undefined) return undefined
-    const flow = { ...this.#sender.takeFlow(), receivedBytes: this.#receiver.takeReceipt() }
-    if (flow.fragments.length > 0) this.#lastFragmentMs = this.#options.clock.monotonic()
+    const nowMs = this.#options.clock.monotonic()
+    const receipt = { receivedBytes: this.#receiver.takeReceipt(), receiptMs: nowMs | 0 }
+    const flow = { ...this.#sender.takeFlow(), ...receipt }
+    if (flow.fragments.length > 0) this.#lastFragmentMs = nowMs
     return flow.sentBytes + flow.receivedBytes + flow.queuedResults.length > 0 ? flow : undefined
   }
 
@@ -282,7 +284,7 @@ export class PeerLink {
     for (const frame of this.#receiver.receive(flow)) events.frame(this, frame)
     if (this.incompleteBytes > incompleteBytes) events.allocated()
     if (flow.fragments.length > 0) this.#lastFragmentMs = clock.monotonic()
-    const callIds = this.#sender?.onReceipt(flow.receivedBytes) ?? []
+    const callIds = this.#sender?.onReceipt(flow) ?? []
     if (flow.fragments.length + flow.queuedResults.length > 0)
       callIds.push(...this.#receiver.queuedResults)
     if (this.#peer !== undefined && callIds.length > 0) events.progress(this.#peer, callIds)

@@ -13,13 +13,15 @@ export const channels = { log: 0, smallCalls: 1, largeCalls: 2 } as const
 export type Channel = (typeof channels)[keyof typeof channels]
 export const channelCount = Object.keys(channels).length
 
-/** Bounds of the space for fragments in one frame. The lower one takes 33 ms at 1 Mbit/s. */
-export const minFragmentBytes = 4 << 10
+/** A message up to this size may be sent whole. It takes 33 ms at 1 Mbit/s. */
+export const smallBytes = 4 << 10
+/** The space for fragments in one frame. */
 export const maxFragmentBytes = 256 << 10
 
 export const emptyFlow: proto.Flow = {
   sentBytes: 0,
   receivedBytes: 0,
+  receiptMs: 0,
   fragments: [],
   queuedResults: [],
 }

@@ -1,28 +1,25 @@
 /** Reassembles the transfers of a link. See `transfer-format.ts` for the terms. */
 import { DecodeError } from '@naru/base'
 import type { Flow, Fragment } from '@naru/proto/internal'
+import { FragmentBuffers } from '@naru/rpc/flow'
 import { maxReceivedBytes } from '@naru/rpc/peer'
 import type { Frame } from './frame.ts'
-import {
-  channelCount,
-  decodeTransfer,
-  maxFragmentBytes,
-  minFragmentBytes,
-} from './transfer-format.ts'
+import { channelCount, decodeTransfer, maxFragmentBytes, smallBytes } from './transfer-format.ts'
 
 /** As many as a node may have calls in flight. */
 const maxQueuedResults = 4_096
 
 export class TransferReceiver {
-  /** By channel. */
-  readonly #incomplete = new Map<number, { readonly bytes: Buffer; offset: number }>()
+  readonly #fragments = new FragmentBuffers<number>(maxReceivedBytes)
+  /** By channel, the announced size of the incomplete transfer. */
+  readonly #totalBytes = new Map<number, number>()
   readonly #queuedResults = new Set<number>()
   #receiptBytes = 0
   #hasFragments = false
 
-  /** The memory that incomplete transfers occupy. */
+  /** The memory that incomplete transfers will occupy. */
   get incompleteBytes(): number {
-    return this.#incomplete.values().reduce((sum, { bytes }) => sum + bytes.length, 0)
+    return this.#totalBytes.values().reduce((sum, bytes) => sum + bytes, 0)
   }
 
   /** The ids of the calls whose results are on their way. */
@@ -32,7 +29,7 @@ export class TransferReceiver {
 
   /** The receipt for a few small messages can wait for the next frame. */
   get isReceiptDue(): boolean {
-    return this.#hasFragments || this.#receiptBytes >= minFragmentBytes
+    return this.#hasFragments || this.#receiptBytes >= smallBytes
   }
 
   takeReceipt(): number {
@@ -56,18 +53,12 @@ export class TransferReceiver {
   #append({ channel, totalBytes, data }: Fragment): Frame | undefined {
     requireAtMost('The channel of a fragment', channel, channelCount - 1)
     requireAtMost('The size of a transfer', totalBytes, maxReceivedBytes)
-    const partial = this.#incomplete.get(channel) ?? {
-      bytes: Buffer.allocUnsafe(totalBytes),
-      offset: 0,
-    }
-    requireAtMost('The size of a fragment', data.length, partial.bytes.length - partial.offset)
-    partial.offset += data.copy(partial.bytes, partial.offset)
-    if (partial.offset < partial.bytes.length) {
-      this.#incomplete.set(channel, partial)
-      return undefined
-    }
-    this.#incomplete.delete(channel)
-    const frame = decodeTransfer(partial.bytes)
+    const missingBytes = totalBytes - this.#fragments.bytesOf(channel)
+    requireAtMost('The size of a fragment', data.length, missingBytes)
+    const bytes = this.#fragments.join(channel, data, data.length === missingBytes)
+    this.#totalBytes.set(channel, bytes === undefined ? totalBytes : 0)
+    if (bytes === undefined) return undefined
+    const frame = decodeTransfer(bytes)
     for (const { id } of frame.results ?? []) this.#queuedResults.delete(id)
     return frame
   }

@@ -2,6 +2,7 @@
 import type { Clock } from '@naru/base'
 import type { Flow, Fragment } from '@naru/proto/internal'
 import type { Message } from '@naru/raft'
+import { minWindowBytes, SendWindow, takeFragment } from '@naru/rpc/flow'
 import type { Call, CallOutcome, Frame } from './frame.ts'
 import { messageBytes, type OutboxLimits } from './frame-outbox.ts'
 import {
@@ -10,48 +11,56 @@ import {
   channels,
   encodeTransfer,
   maxFragmentBytes,
-  minFragmentBytes,
+  smallBytes,
 } from './transfer-format.ts'
-import { TransferWindow } from './transfer-window.ts'
 
 /** An estimate of a call or result without its payload. */
 const envelopeBytes = 32
+/** A peer responds within this time: half of the default election timeout. */
+const settleMs = 300
 
 interface Transfer {
   readonly frame: Frame
   readonly sizeBytes: number
   /** Equal for a large log message and its retransmissions. */
   readonly key?: string | undefined
-  encoded?: Buffer
-  offset?: number
+  encoded?: { readonly totalBytes: number; readonly unsent: Buffer[] }
 }
 
 export class TransferSender {
-  readonly #window: TransferWindow
+  readonly #clock: Pick<Clock, 'monotonic'>
+  #window = new SendWindow(minWindowBytes)
+  /** `#sentBytes` after each frame whose receipt the window awaits. */
+  readonly #receiptEnds: number[] = []
   readonly #logLimits: OutboxLimits
   readonly #queues: Readonly<Record<Channel, Transfer[]>> = [[], [], []]
-  /** The window's `sentBytes` after each call's last fragment, by id. Infinite until then. */
+  /** `#sentBytes` after each call's last fragment, by id. Infinite until then. */
   readonly #callEnds = new Map<number, number>()
-  /** Likewise for large log messages, by key. */
-  readonly #logEnds = new Map<string, number>()
+  /** Likewise for large log messages, by key, and when they will have had a response. */
+  readonly #logs = new Map<string, { end: number; settledMs?: number }>()
   readonly #queuedResults: number[] = []
+  #sentBytes = 0
   #reportedBytes = 0
+  #deliveredBytes = 0
+  #lastReceiptMs = 0
   #channel: Channel = channels.log
 
   /** Log messages beyond `logLimits` are dropped; Raft retransmits them. */
   constructor(clock: Pick<Clock, 'monotonic'>, logLimits: OutboxLimits) {
-    this.#window = new TransferWindow(clock)
+    this.#clock = clock
     this.#logLimits = logLimits
   }
 
   get canSendFragment(): boolean {
-    return !this.#isEmpty && this.#window.hasRoom
+    return !this.#isEmpty && this.#window.hasRoom(this.#clock.monotonic())
   }
 
   /** Whether a large log message is on its way, or has only just arrived. */
   get isSendingLog(): boolean {
-    deleteUpTo(this.#logEnds, this.#window.settledBytes)
-    return this.#logEnds.size > 0
+    const nowMs = this.#clock.monotonic()
+    for (const [key, { settledMs = nowMs }] of this.#logs)
+      if (settledMs < nowMs) this.#logs.delete(key)
+    return this.#logs.size > 0
   }
 
   /** Queues the messages that have to wait, and returns the rest of the frame for sending. */
@@ -66,24 +75,31 @@ export class TransferSender {
   }
 
   /** The sender's part of the next frame. */
-  takeFlow(): Omit<Flow, 'receivedBytes'> {
-    const fragments: Fragment[] = []
-    let room = Math.min(maxFragmentBytes, Math.max(minFragmentBytes, this.#window.sizeBytes >> 3))
-    while (room > 0 && this.canSendFragment) {
-      this.#channel = ((this.#channel + 1) % channelCount) as Channel
-      room -= this.#takeFragments(this.#channel, room, fragments)
-    }
-    const sentBytes = this.#window.sentBytes - this.#reportedBytes
+  takeFlow(): Omit<Flow, 'receivedBytes' | 'receiptMs'> {
+    const fragments = this.canSendFragment ? this.#takeFragments() : []
+    const sentBytes = this.#sentBytes - this.#reportedBytes
     this.#reportedBytes += sentBytes
     return { sentBytes, fragments, queuedResults: this.#queuedResults.splice(0) }
   }
 
   /** Returns the ids of the calls that the receipt has brought closer to the peer. */
-  onReceipt(bytes: number): number[] {
+  onReceipt({ receivedBytes: bytes, receiptMs }: Flow): number[] {
     if (bytes === 0) return []
-    this.#window.onReceipt(bytes)
+    const nowMs = this.#clock.monotonic()
+    const delivered = Math.min(this.#sentBytes, this.#deliveredBytes + bytes)
+    this.#deliveredBytes = delivered
+    for (
+      const ends = this.#receiptEnds;
+      ends[0] !== undefined && ends[0] <= delivered;
+      ends.shift()
+    ) {
+      this.#window.onReceipt(receiptMs || nowMs | 0, nowMs)
+      this.#lastReceiptMs = nowMs
+    }
+    for (const log of this.#logs.values())
+      if (log.end <= delivered) log.settledMs ??= nowMs + settleMs
     const ids = [...this.#callEnds.keys()]
-    deleteUpTo(this.#callEnds, this.#window.deliveredBytes)
+    for (const [id, end] of this.#callEnds) if (end <= delivered) this.#callEnds.delete(id)
     return ids
   }
 
@@ -96,9 +112,11 @@ export class TransferSender {
     return Object.values(this.#queues).every(({ length }) => length === 0)
   }
 
+  /** Small messages bypass the window, because their receipts may wait for another frame. */
   #trySendWhole(sizeBytes: number): boolean {
-    if (sizeBytes > minFragmentBytes || !this.#isEmpty || !this.#window.hasRoom) return false
-    this.#window.onSent(sizeBytes)
+    const isBusy = this.#sentBytes - this.#deliveredBytes >= 2 * this.#window.fragmentBytes
+    if (sizeBytes > smallBytes || isBusy || !this.#isEmpty) return false
+    this.#sentBytes += sizeBytes
     return true
   }
 
@@ -113,10 +131,10 @@ export class TransferSender {
     const queue = this.#queues[channels.log]
     const queuedBytes = queue.reduce((sum, transfer) => sum + transfer.sizeBytes, 0)
     if (queue.length >= this.#logLimits.items || queuedBytes >= this.#logLimits.bytes) return false
-    const key = sizeBytes > minFragmentBytes ? keyOf(message) : undefined
+    const key = sizeBytes > smallBytes ? keyOf(message) : undefined
     if (key !== undefined) {
-      if (this.isSendingLog && this.#logEnds.has(key)) return false
-      this.#logEnds.set(key, Number.POSITIVE_INFINITY)
+      if (this.isSendingLog && this.#logs.has(key)) return false
+      this.#logs.set(key, { end: Number.POSITIVE_INFINITY })
     }
     queue.push({ frame: { raft: [message] }, sizeBytes, key })
     return false
@@ -142,25 +160,45 @@ export class TransferSender {
     return false
   }
 
-  /** Appends up to `maxBytes` of a channel to `fragments`, and returns their size. */
-  #takeFragments(channel: Channel, maxBytes: number, fragments: Fragment[]): number {
-    const queue = this.#queues[channel]
+  /** Fills a frame, with the channels in turn. A single byte serves as a measurement. */
+  #takeFragments(): Fragment[] {
+    const nowMs = this.#clock.monotonic()
+    // The bandwidth may have changed since the last transfer, and heartbeats must not wait.
+    if (this.#receiptEnds.length === 0 && nowMs - this.#lastReceiptMs > settleMs)
+      this.#window = new SendWindow(minWindowBytes)
+    const isMeasuring = this.#window.startMeasurement(nowMs)
+    const maxBytes = isMeasuring ? 1 : Math.min(maxFragmentBytes, this.#window.fragmentBytes)
+    const fragments: Fragment[] = []
     let bytes = 0
-    while (queue[0] !== undefined && bytes < maxBytes) {
-      const transfer = queue[0]
-      transfer.encoded ??= encodeTransfer(transfer.frame)
-      const { encoded, offset = 0, key, frame } = transfer
-      const data = encoded.subarray(offset, offset + maxBytes - bytes)
-      fragments.push({ channel, totalBytes: encoded.length, data })
-      bytes += data.length
-      this.#window.onSent(data.length)
-      transfer.offset = offset + data.length
-      if (transfer.offset < encoded.length) break
-      queue.shift()
-      if (key !== undefined) this.#logEnds.set(key, this.#window.sentBytes)
-      for (const { id } of frame.calls ?? []) this.#callEnds.set(id, this.#window.sentBytes)
+    while (bytes < maxBytes && !this.#isEmpty) {
+      this.#channel = ((this.#channel + 1) % channelCount) as Channel
+      if (this.#queues[this.#channel].length === 0) continue
+      const fragment = this.#takeFragment(this.#channel, maxBytes - bytes)
+      fragments.push(fragment)
+      bytes += fragment.data.length
     }
-    return bytes
+    if (isMeasuring || this.#window.wantsReceipt(bytes)) this.#receiptEnds.push(this.#sentBytes)
+    if (!isMeasuring) this.#window.onSent(bytes, !this.#isEmpty, nowMs)
+    return fragments
+  }
+
+  #takeFragment(channel: Channel, maxBytes: number): Fragment {
+    const queue = this.#queues[channel]
+    const transfer = queue[0] as Transfer
+    const { frame, key } = transfer
+    if (transfer.encoded === undefined) {
+      const bytes = encodeTransfer(frame)
+      transfer.encoded = { totalBytes: bytes.length, unsent: [bytes] }
+    }
+    const { totalBytes, unsent } = transfer.encoded
+    const [data] = takeFragment(unsent, maxBytes) as [Buffer]
+    this.#sentBytes += data.length
+    if (unsent.length === 0) {
+      queue.shift()
+      if (key !== undefined) this.#logs.set(key, { end: this.#sentBytes })
+      for (const { id } of frame.calls ?? []) this.#callEnds.set(id, this.#sentBytes)
+    }
+    return { channel, totalBytes, data }
   }
 }
 
@@ -177,9 +215,5 @@ function keyOf(message: Message): string | undefined {
 }
 
 function channelFor(sizeBytes: number): Channel {
-  return sizeBytes > minFragmentBytes ? channels.largeCalls : channels.smallCalls
-}
-
-function deleteUpTo<Key>(ends: Map<Key, number>, position: number): void {
-  for (const [key, end] of ends) if (end <= position) ends.delete(key)
+  return sizeBytes > smallBytes ? channels.largeCalls : channels.smallCalls
 }

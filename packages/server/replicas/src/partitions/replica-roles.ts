@@ -139,14 +139,15 @@ export function createLeader(
   const highWatermark = clamp(max(start.highWatermark, recoveredEnd), logStartOffset, logEndOffset)
   const core = new PartitionLeader({
     nodeId,
+    topicId: replica.topicId,
     registration: start.assignment,
     offsets: { logStartOffset, highWatermark, logEndOffset },
     brokers,
+    links: admission.links,
     maxLagMs,
     nowMs: clock.monotonic(),
   })
   return new LeaderReplica({
-    topicId: replica.topicId,
     core,
     contact: contactOf(replica),
     log: replica.log,

@@ -10,8 +10,8 @@
  */
 import { type Eager, runEagerly, wait } from '@naru/async'
 import { isError, type KafkaError, kafkaErrors, type RecordError, type Result } from '@naru/model'
+import type { Reservation } from '@naru/partition'
 import { batchHeaderBytes, isTransactional, magicAt, readBatchHeader } from '@naru/records'
-import type { Reservation } from '@naru/replication'
 import {
   type Acks,
   type AppendInfo,

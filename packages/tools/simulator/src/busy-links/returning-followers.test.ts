@@ -38,10 +38,8 @@ async function restartFollower(
   return { cluster, producers, runFor, countJoined }
 }
 
-// With batches of 1 MB, this holds only for some seeds: a follower can join with little of
-// `replica.lag.time.max.ms` left, and then leaves again for a moment.
 it.each([
-  { topics: ['a'], batchBytes: 1e6, seed: 5 },
+  ...[1, 2, 3, 4].map((seed) => ({ topics: ['a'], batchBytes: 1e6, seed })),
   { topics: ['a', 'b', 'c'], batchBytes: 100_000, seed: 1 },
 ])(
   'a follower rejoins for good under a saturating load: %j',
@@ -49,6 +47,8 @@ it.each([
     const { cluster, runFor, countJoined } = await restartFollower(topics, batchBytes, { seed })
     const counts: number[] = []
     cluster.committedMetadata.onRecord = () => void counts.push(countJoined())
+    // The partitions rejoin one after another, and their producers then compete with the copy.
+    await cluster.waitFor('it joins the first ISR', 8_000, () => countJoined() > 0)
     await cluster.waitFor('it joins every ISR', 45_000, () => countJoined() === 6)
     await runFor(10_000)
     expect(counts).toEqual(counts.toSorted((a, b) => a - b))

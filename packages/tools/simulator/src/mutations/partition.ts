@@ -109,8 +109,8 @@ const cores: readonly Mutation[] = [
     },
   ),
   rule('D8: a new subscription resets follower progress', partition('partition-leader'), {
-    from: '    this.#followers.set(nodeId, progress)\n    this.#disconnected',
-    to: '    if (!this.#followers.has(nodeId)) this.#followers.set(nodeId, progress)\n    this.#disconnected',
+    from: '    this.#followers.set(nodeId, progress)\n    if (this.#disconnected',
+    to: '    if (!this.#followers.has(nodeId)) this.#followers.set(nodeId, progress)\n    if (this.#disconnected',
   }),
   rule('D9: nothing is committed below minIsr (KIP-966)', partition('partition-leader'), {
     from: '    if (!this.hasMinIsr) return false\n',

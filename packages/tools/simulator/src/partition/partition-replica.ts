@@ -6,6 +6,7 @@ import { min } from '@naru/base'
 import { type AlteredPartition, isActive, type ProposedIsr } from '@naru/metadata'
 import { isError, kafkaErrors, type NodeId } from '@naru/model'
 import {
+  FollowerLinks,
   type FollowerProgress,
   type IsrProposal,
   PartitionFollower,
@@ -133,6 +134,8 @@ export class PartitionReplica {
     const { startOffset, endOffset } = log
     this.leader = new PartitionLeader({
       nodeId: this.nodeId,
+      topicId: 'simulated',
+      links: new FollowerLinks(this.#deps.maxLagMs),
       registration: registrationOf(this.#view),
       offsets: {
         logStartOffset: startOffset,
@@ -201,7 +204,7 @@ export class PartitionReplica {
   }
 
   onFollowerDisconnected(nodeId: NodeId): void {
-    this.leader?.markDisconnected(nodeId)
+    this.leader?.markDisconnected(nodeId, this.#nowMs)
   }
 
   deleteRecords(offset: bigint): void {

@@ -1,5 +1,4 @@
-// Retention does not wait for a follower that resets its log (D16). These tests show when
-// that keeps a follower out of the ISR, as docs/reference/TIERED-STORAGE.md describes.
+// A follower that resets its log (D16) rejoins, although retention runs during the reset.
 import { healthyNetwork, type SeededRandom } from '@naru/fakes'
 import { encodeBatch } from '@naru/records'
 import { appendFromCoordinator } from '@naru/replicas'
@@ -98,23 +97,15 @@ async function start(storage: keyof typeof retentionConfigs, checkIntervalMs: nu
   const follower = replicaOn(2)
   assert(follower !== undefined)
   const resets = vi.spyOn(follower.directory, 'truncateFullyAndStartAt')
-  return { leader, follower, resets, isr, produceFor, until }
+  return { leader, resets, isr, produceFor }
 }
 
 describe.each(['tiered', 'local'] as const)('a slow follower of a %s topic', (storage) => {
-  it('rejoins only once writes stop if its resets are slower than retention', async () => {
-    const { leader, follower, resets, isr, produceFor, until } = await start(storage, 200)
-    await produceFor(30_000)
-    expect(resets.mock.calls.length).toBeGreaterThan(10)
-    expect(follower.log.logEndOffset).toBeLessThan(leader.log.logStartOffset)
-    expect([isr(), leader.isUnderReplicated]).toEqual([[1], true])
-    await until(() => isr()?.length === 2)
-  })
-
-  it('rejoins under load if retention checks are further apart', async () => {
-    const { leader, resets, isr, produceFor } = await start(storage, 15_000)
+  it.each([200, 15_000])('rejoins under load with a retention check every %d ms', async (ms) => {
+    const { leader, resets, isr, produceFor } = await start(storage, ms)
+    await produceFor(15_000)
     const { logStartOffset } = leader.log
-    await produceFor(30_000)
+    await produceFor(16_000)
     expect(leader.log.logStartOffset).toBeGreaterThan(logStartOffset)
     expect(resets).toHaveBeenCalledOnce()
     expect([isr(), leader.isUnderReplicated]).toEqual([[1, 2], false])

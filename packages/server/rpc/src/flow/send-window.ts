@@ -1,8 +1,8 @@
 /**
- * Limits the bytes between a leader and a follower to what keeps their link busy. Anything more
- * would wait in socket buffers, where an urgent batch cannot overtake it.
+ * Limits the bytes between two brokers to what keeps their link busy. Anything more
+ * would wait in socket buffers, where an urgent batch or a heartbeat cannot overtake it.
  *
- * Some frames ask for a *receipt*, in which the follower reports when they arrived. The difference
+ * Some frames ask for a *receipt*, in which the receiver reports when they arrived. The difference
  * from the time of sending is the frame's *delay*. It includes the unknown offset between the two
  * clocks, which cancels out against the *base delay*: that of a frame with none of this stream's
  * bytes ahead of it. The remainder is time in a queue. The window grows while that is below a
@@ -13,7 +13,8 @@
  * batch therefore waits for about 25 ms, however large a copy runs beside it.
  */
 
-const minWindowBytes = 32 << 10
+export const minWindowBytes = 32 << 10
+/** A window that starts smaller doubles in each round trip, up to this size or the first queue. */
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
 /** A long link divides its window into more frames, so that each is a burst of about `burstMs`. */
@@ -54,9 +55,10 @@ interface PendingReceipt {
 }
 
 export class SendWindow {
-  #windowBytes = initialWindowBytes
+  #windowBytes: number
   /** The largest window since the latest measurement. */
-  #peakBytes = initialWindowBytes
+  #peakBytes: number
+  #isStarting = true
   /** Oldest first. */
   readonly #pending: PendingReceipt[] = []
   #pendingBytes = 0
@@ -70,12 +72,17 @@ export class SendWindow {
   /** When the frames so far would have been sent, at one window per round trip. */
   #pacedUntilMs = Number.NEGATIVE_INFINITY
 
+  constructor(initialBytes = initialWindowBytes) {
+    this.#windowBytes = initialBytes
+    this.#peakBytes = initialBytes
+  }
+
   /** When the next receipt was requested. */
   get oldestRequestMs(): number | undefined {
     return this.#pending[0]?.sentMs
   }
 
-  /** The most record bytes that one partition may put in a frame. */
+  /** The most bytes of one message in a frame. */
   get fragmentBytes(): number {
     return Math.ceil(this.#windowBytes / this.#framesPerWindow)
   }
@@ -104,7 +111,7 @@ export class SendWindow {
   }
 
   /**
-   * Returns true if the caller must send an empty frame that asks for a receipt.
+   * Returns true if the caller must send a minimal frame that asks for a receipt.
    *
    * The base delay changes with other traffic. If consumers fill a router's queue with 100 ms
    * of packets, for example, an outdated target is out of reach, and the window would stay at its
@@ -136,7 +143,7 @@ export class SendWindow {
 
   /**
    * Returns the bytes that a receipt confirms, or undefined if none was requested. `arrivalMs` is
-   * the follower's monotonic time as a 32-bit integer, which wraps around.
+   * the receiver's monotonic time as a 32-bit integer, which wraps around.
    */
   onReceipt(arrivalMs: number, nowMs: number): number | undefined {
     const receipt = this.#pending.shift()
@@ -150,9 +157,11 @@ export class SendWindow {
     const unqueuedMs = Math.max(0, roundTripMs - queuedMs)
     const targetMs = unqueuedMs / 2 + jitterMs
     const factor = Math.min((unqueuedMs + targetMs) / roundTripMs, maxGrowth)
+    this.#isStarting &&= queuedMs < jitterMs && this.#windowBytes < initialWindowBytes
+    if (this.#isStarting) this.#windowBytes += bytes
     // An unused window does not grow (RFC 7661). The factor applies to the window that caused the
     // delay. Applied to the current one, it would repeat earlier corrections, and oscillate.
-    if (wasLimited || factor < 1) this.#moveToward(windowBytes * factor, queuedMs - targetMs)
+    else if (wasLimited || factor < 1) this.#moveToward(windowBytes * factor, queuedMs - targetMs)
     this.#pendingBytes -= bytes
     return bytes
   }

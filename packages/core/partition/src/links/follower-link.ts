@@ -1,6 +1,6 @@
 /**
  * Measures how fast one follower broker replicates from this broker, and derives how many more
- * bytes producers may append for it. The class performs no I/O.
+ * bytes producers may append for it.
  *
  * The *backlog* is the `acks=all` bytes, over all partitions, that have been admitted and that the
  * follower has yet to acknowledge. The *budget* is what the follower has acknowledged in about the
@@ -12,6 +12,7 @@
  */
 import { assert } from '@naru/base'
 import type { TopicId } from '@naru/model'
+import { CatchUp } from './catch-up.ts'
 
 /** The budget of a new or idle link. */
 const minBudgetBytes = 1 << 20
@@ -19,12 +20,16 @@ const minBudgetBytes = 1 << 20
 const maxBudgetBytes = 32 << 20
 /** The time for a smaller backlog shows a link's latency, and not its speed. */
 const minBusyBytes = 64 << 10
-/** A link with a backlog counts as carrying nothing after this long without progress. */
-export const stallMs = 500
-/** A link this many times slower than its peers is sick. Disks are compared by the same factor. */
-const slownessFactor = 8
+/** A link with a backlog is *stalled* after this long without a receipt or an acknowledgement. */
+const stallMs = 500
+/** A retransmission timeout of at least 200 ms, and the round trips through a full queue. */
+const lateReceiptMs = 300
 
 export class FollowerLink {
+  readonly catchUp: CatchUp
+  lastReceiptMs = Number.NEGATIVE_INFINITY
+  /** When the last two late receipts arrived, oldest first. */
+  lateReceiptsMs: readonly [number, number] = [this.lastReceiptMs, this.lastReceiptMs]
   readonly #targetDelayMs: number
   #backlogBytes = 0
   #backlogByTopic = new Map<TopicId, number>()
@@ -45,11 +50,7 @@ export class FollowerLink {
 
   constructor(targetDelayMs: number) {
     this.#targetDelayMs = targetDelayMs
-  }
-
-  /** The last receipt or acknowledgement, or the start of the backlog if that is later. */
-  get progressMs(): number {
-    return this.#progressMs
+    this.catchUp = new CatchUp(minBudgetBytes, targetDelayMs / 2)
   }
 
   /** Whether the link has room for any batch. One batch may exceed the budget. */
@@ -65,19 +66,18 @@ export class FollowerLink {
     return (backlogBytes ?? 0) + bytes <= this.#budgetBytes(nowMs) / 2 / topicCount
   }
 
-  /** How long the link has had a backlog and made no progress. */
-  silentMs(nowMs: number): number {
-    return this.#backlogBytes === 0 ? 0 : nowMs - this.#progressMs
+  isStalled(nowMs: number): boolean {
+    return this.#backlogBytes > 0 && nowMs - this.#progressMs > stallMs
   }
 
   /**
-   * Bytes per millisecond while the link is busy. Idle time is excluded, because all links of
-   * a partition carry the same bytes per second, however fast they are.
+   * Bytes per millisecond while the link is busy, and infinite if it never was. Idle time is
+   * excluded, because all links of a partition carry the same bytes, however fast they are.
    */
   speed(nowMs: number): number {
-    if (this.silentMs(nowMs) > stallMs) return 0
     this.#decay(nowMs)
     const { acknowledgedBytes, receivedBytes, busyMs } = this.#recent
+    if (busyMs === 0) return Number.POSITIVE_INFINITY
     // Only receipts show progress within a large batch, but small frames get none.
     return Math.max(acknowledgedBytes, receivedBytes) / (busyMs + 1)
   }
@@ -112,14 +112,13 @@ export class FollowerLink {
   }
 
   /** Called when the follower confirms the arrival of records, whether in the backlog or not. */
-  onReceipt(bytes: number, nowMs: number): void {
+  onReceipt(bytes: number, requestedMs: number, nowMs: number): void {
     this.#decay(nowMs)
     if (this.#isBusy) this.#recent.receivedBytes += bytes
+    if (nowMs - Math.max(requestedMs, this.lastReceiptMs) > lateReceiptMs)
+      this.lateReceiptsMs = [this.lateReceiptsMs[1], nowMs]
+    this.lastReceiptMs = nowMs
     this.#progressMs = nowMs
-  }
-
-  protected get backlogByTopic(): ReadonlyMap<TopicId, number> {
-    return this.#backlogByTopic
   }
 
   get #isBusy(): boolean {
@@ -144,35 +143,4 @@ export class FollowerLink {
     recent.busyMs *= recentWeight
     recent.busyMs += ((1 - recentWeight) * this.#targetDelayMs) / 2
   }
-}
-
-/** How many of a partition's fastest followers the others are compared with. */
-export function neededFollowers(minIsr: number): number {
-  return Math.max(1, minIsr - 1)
-}
-
-/** The speed below which a link is far slower than those of `links` that `minIsr` needs, if any. */
-export function minPacingSpeed(
-  links: readonly FollowerLink[],
-  minIsr: number,
-  nowMs: number,
-): number | undefined {
-  const speeds = links.map((link) => link.speed(nowMs) / slownessFactor).sort((a, b) => b - a)
-  return speeds[neededFollowers(minIsr) - 1]
-}
-
-/**
- * Selects the links that *pace* a partition's producers, from those to its in-sync followers.
- *
- * If every link did, a follower with a failing network card would hold producers to its own speed,
- * and so never fall behind. A link is therefore left out if it is far slower than the fastest ones
- * that suffice for `minIsr`, or has been silent for `maxLagMs`. Its follower then leaves the ISR.
- */
-export function pacingLinks(
-  links: readonly FollowerLink[],
-  { minIsr, maxLagMs }: { readonly minIsr: number; readonly maxLagMs: number },
-  nowMs: number,
-): FollowerLink[] {
-  const minSpeed = minPacingSpeed(links, minIsr, nowMs) ?? 0
-  return links.filter((link) => link.speed(nowMs) >= minSpeed && link.silentMs(nowMs) <= maxLagMs)
 }
