@@ -75,7 +75,11 @@ export const tieredStorageKeys = [
 /** How a topic is tiered, if `remote.storage.enable` is set. */
 export interface TieringConfig {
   /** How much of the uploaded records stays on the brokers. -1 for no limit. */
-  readonly localRetention: { readonly retentionMs: number; readonly retentionBytes: number }
+  readonly localRetention: {
+    readonly retentionMs: number
+    readonly retentionBytes: number
+    readonly countsFromAppend: boolean
+  }
   /** `remote.log.copy.disable` */
   readonly isCopyDisabled: boolean
   /** The longest that a committed record waits for its upload. */
@@ -96,12 +100,13 @@ export function parseTiering(
   total: TieringConfig['localRetention'],
   { isSuspended, hasCompactPolicy }: { isSuspended: boolean; hasCompactPolicy: boolean },
 ): TieringConfig {
-  const orTotal = (value: string, limit: number) =>
-    isSuspended || Number(value) === sameAsRetention ? limit : Number(value)
+  const isTotal = (value: string) => isSuspended || Number(value) === sameAsRetention
+  const orTotal = (value: string, limit: number) => (isTotal(value) ? limit : Number(value))
   return {
     localRetention: {
       retentionMs: orTotal(setting('local.retention.ms'), total.retentionMs),
       retentionBytes: orTotal(setting('local.retention.bytes'), total.retentionBytes),
+      countsFromAppend: total.countsFromAppend && isTotal(setting('local.retention.ms')),
     },
     isCopyDisabled: setting('remote.log.copy.disable') === 'true',
     uploadIntervalMs: Number(setting('naru.remote.upload.interval.ms')),

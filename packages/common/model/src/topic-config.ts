@@ -291,7 +291,7 @@ const keys = [
     min: -1,
     effect: 'supported',
     documentation:
-      'Retention time; -1 for no limit. If a queue reads the topic, its oldest unfinished job and all later records are kept beyond this time.',
+      'Retention time; -1 for no limit. It counts from the timestamps of records. Unless it is set on the topic or on brokers, records are also kept for that long after they were appended. If a queue reads the topic, its oldest unfinished job and all later records are kept beyond this time.',
   },
   {
     name: 'segment.bytes',
@@ -392,6 +392,8 @@ export interface TopicConfig {
   readonly indexIntervalBytes: number
   readonly retentionMs: number
   readonly retentionBytes: number
+  /** The retention is *built-in*: nobody has set `retention.ms`, on the topic or on brokers. */
+  readonly countsFromAppend: boolean
   readonly tiering: TieringConfig
   /** Undefined for a topic that is not compacted. */
   readonly compaction: CompactionConfig | undefined
@@ -410,8 +412,11 @@ export interface TopicConfig {
 /** Returns the canonical value of a key. */
 type TopicSetting = (name: TopicConfigName) => string
 
-/** Parses the effective values; `setting` gives the topic's own value or the broker's default. */
-export function parseTopicConfig(setting: TopicSetting): TopicConfig {
+/** Parses the effective values. `chosen` gives the one that is set on the topic or on brokers. */
+export function parseTopicConfig(
+  chosen: (name: TopicConfigName) => string | undefined,
+): TopicConfig {
+  const setting: TopicSetting = (name) => chosen(name) ?? (byName.get(name) as Definition).default
   const mirrorState = setting(mirrorStateConfig) as MirrorState
   // `naru mirror reverse` first saves the records that were never mirrored, of which this topic has
   // the only copy. Retention and compaction are suspended meanwhile.
@@ -425,6 +430,7 @@ export function parseTopicConfig(setting: TopicSetting): TopicConfig {
   const retention = {
     retentionMs: deletes ? Number(setting('retention.ms')) : -1,
     retentionBytes: deletes ? Number(setting('retention.bytes')) : -1,
+    countsFromAppend: chosen('retention.ms') === undefined,
   }
   return {
     compressionType: setting('compression.type'),

@@ -117,6 +117,7 @@ export type { BackupTopic, MetadataBackup, RecordSource } from './restore/metada
 export {
   backUpInSteps,
   backUpMetadata,
+  leavesRetentionUnset,
   metadataBackup,
   recordSourceOf,
   retentionOf,

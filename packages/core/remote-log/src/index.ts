@@ -13,7 +13,15 @@ export { findGap, findInconsistency } from './consistency.ts'
 export type { Lineage, LocalLog } from './lineage.ts'
 export { compareLog, fingerprintOf, sharedEndOffset } from './lineage.ts'
 export type { Extent, Loss, Manifest, WriterEpoch } from './manifest.ts'
-export { extentOf, isPage, manifestCodec, noFingerprint, pageCodec, sizeOf } from './manifest.ts'
+export {
+  extentOf,
+  isPage,
+  latestTimes,
+  manifestCodec,
+  noFingerprint,
+  pageCodec,
+  sizeOf,
+} from './manifest.ts'
 export type { MergePolicy, SegmentContents } from './merges.ts'
 export { canJoin, clipContents, joinContents, planMerge } from './merges.ts'
 export {

@@ -6,7 +6,7 @@
  * This package cites the T and S rules of docs/internals/TIERED-STORAGE.md, and the B rules of
  * docs/internals/CLUSTER-RESTORE.md.
  */
-import { firstIndexWhere } from '@naru/base'
+import { firstIndexWhere, max } from '@naru/base'
 import { array, boolean, int32, int64, string, struct, tagged } from '@naru/protocol'
 import { sealedCodec } from './sealed-codec.ts'
 
@@ -27,6 +27,11 @@ export interface Extent {
   readonly maxTimestamp: bigint
   /** The time from which retention counts: `maxTimestamp`, or else the time of the upload. */
   readonly retainedFromMs: bigint
+  /**
+   * When the last of the records was first uploaded, from which the built-in retention counts too.
+   * -1 if a broker that does not know this field has written the list of extents.
+   */
+  readonly uploadedMs: bigint
 }
 
 export interface EpochStart {
@@ -96,6 +101,7 @@ const extents = array(
     indexBytes: int32,
     maxTimestamp: int64,
     retainedFromMs: int64,
+    uploadedMs: tagged(0, 0, int64, -1n),
   }),
 )
 
@@ -135,6 +141,24 @@ export function isPage({ indexBytes }: Extent): boolean {
 export function extentOf(list: readonly Extent[], offset: bigint): Extent | undefined {
   const extent = list[firstIndexWhere(list.length, (i) => (list[i] as Extent).endOffset > offset)]
   return extent !== undefined && extent.baseOffset <= offset ? extent : undefined
+}
+
+export type ExtentTimes = Pick<Extent, 'maxTimestamp' | 'retainedFromMs' | 'uploadedMs'>
+
+/** The times of an extent that is uploaded at `nowMs`. */
+export function timesOfUpload(maxTimestamp: bigint, nowMs: number): ExtentTimes {
+  const uploadedMs = BigInt(Math.floor(nowMs))
+  return { maxTimestamp, retainedFromMs: maxTimestamp < 0n ? uploadedMs : maxTimestamp, uploadedMs }
+}
+
+/** The times of an extent that has the records of `list`. A rewrite does not renew them. */
+export function latestTimes(list: readonly Extent[]): ExtentTimes {
+  const latest = (time: keyof ExtentTimes) => list.map((it) => it[time]).reduce((a, b) => max(a, b))
+  return {
+    maxTimestamp: latest('maxTimestamp'),
+    retainedFromMs: latest('retainedFromMs'),
+    uploadedMs: latest('uploadedMs'),
+  }
 }
 
 /** The size of the record batches in `list`. */

@@ -8,12 +8,13 @@ const unlimited: MergePolicy = {
   fanIn: 8,
   maxBytes: 2 ** 24,
   maxSpanMs: Infinity,
+  retainedSinceMs: ({ retainedFromMs }) => Number(retainedFromMs),
   minOffset: 0n,
   barriers: new Set(),
 }
 
 function extentOf(baseOffset: bigint, endOffset: bigint, sizeBytes = 1n, timeMs = 0n): Extent {
-  const times = { maxTimestamp: timeMs, retainedFromMs: timeMs }
+  const times = { maxTimestamp: timeMs, retainedFromMs: timeMs, uploadedMs: timeMs }
   return {
     name: `${baseOffset}-${endOffset}`,
     baseOffset,
@@ -83,7 +84,7 @@ it('exceeds no limit, and postpones the retention of no record by more than the 
         return { size, timeMs }
       })
       const limits = { maxBytes: 600, maxSpanMs: 100, minOffset, barriers: new Set(barriers) }
-      const { extents } = simulate(uploads, { ...limits, fanIn: 2 })
+      const { extents } = simulate(uploads, { ...unlimited, ...limits, fanIn: 2 })
       for (const { baseOffset, endOffset, sizeBytes, retainedFromMs } of extents) {
         if (endOffset === baseOffset + 1n) continue
         // Retention deletes a prefix, so a record outlasts all that precede it.

@@ -2,7 +2,7 @@
  * Merges adjacent small segments of a remote log. A quiet partition uploads many of them, and each
  * costs its readers a request. See rule T12 in docs/internals/TIERED-STORAGE.md.
  */
-import { DecodeError, max, min } from '@naru/base'
+import { DecodeError } from '@naru/base'
 import { baseOffsetAt, batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
 import { type Extent, isPage, sizeOf } from './manifest.ts'
 
@@ -13,6 +13,8 @@ export interface MergePolicy {
   readonly maxBytes: number
   /** The longest time by which a merge may postpone the retention of a record. */
   readonly maxSpanMs: number
+  /** The time from which retention counts for a segment. */
+  readonly retainedSinceMs: (extent: Extent) => number
   /** Segments that begin below this offset are left to retention. */
   readonly minOffset: bigint
   /** Offsets at which a segment must keep its boundary. */
@@ -39,18 +41,19 @@ export function planMerge(extents: readonly Extent[], policy: MergePolicy): Exte
 }
 
 function longestRun(extents: readonly Extent[], first: number, policy: MergePolicy): Extent[] {
-  let earliestMs = (extents[first - 1] as Extent).retainedFromMs
-  let latestMs: bigint | undefined
+  let earliestMs = policy.retainedSinceMs(extents[first - 1] as Extent)
+  let latestMs = Number.NEGATIVE_INFINITY
   let sizeBytes = 0n
   let end = first
   for (; end < extents.length; end++) {
     const extent = extents[end] as Extent
-    const { baseOffset, retainedFromMs } = extent
+    const { baseOffset } = extent
     if (isPage(extent) || baseOffset < policy.minOffset) break
     if (end > first && policy.barriers.has(baseOffset)) break
     sizeBytes += extent.sizeBytes
-    earliestMs = min(earliestMs, retainedFromMs)
-    latestMs = max(latestMs ?? retainedFromMs, retainedFromMs)
+    const sinceMs = policy.retainedSinceMs(extent)
+    earliestMs = Math.min(earliestMs, sinceMs)
+    latestMs = Math.max(latestMs, sinceMs)
     if (sizeBytes > policy.maxBytes || latestMs - earliestMs > policy.maxSpanMs) break
   }
   return extents.slice(first, end)

@@ -15,7 +15,7 @@ import {
   type TransactionRange,
 } from '@naru/records'
 import { fingerprintOf } from './lineage.ts'
-import type { EpochStart } from './manifest.ts'
+import { type EpochStart, timesOfUpload } from './manifest.ts'
 import { sealedCodec } from './sealed-codec.ts'
 import type { Run } from './shared-format.ts'
 import type { UploadedSegment } from './transitions.ts'
@@ -146,15 +146,13 @@ export class SegmentBuilder {
   build(name: string, aborted: readonly TransactionRange[], nowMs: number): BuiltSegment {
     assert(this.#lastBatch !== undefined, `Segment ${name} has no batches`)
     const index = segmentIndexCodec.encode({ name, chunks: this.#chunks, aborted })
-    const maxTimestamp = this.#maxTimestamp
     const extent = {
       name,
       baseOffset: this.#baseOffset,
       endOffset: this.#endOffset,
       sizeBytes: BigInt(this.#sizeBytes),
       indexBytes: index.length,
-      maxTimestamp,
-      retainedFromMs: maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp,
+      ...timesOfUpload(this.#maxTimestamp, nowMs),
     }
     const lastFingerprint = fingerprintOf(this.#lastBatch)
     return { extent, epochs: this.#epochs, lastFingerprint, parts: [...this.#parts, index] }

@@ -10,7 +10,13 @@
  */
 import { crc32c, DecodeError, max, type Random } from '@naru/base'
 import { batchesOf, lastOffsetAt, type TransactionRange } from '@naru/records'
-import { type Extent, type Manifest, noFingerprint, type WriterEpoch } from './manifest.ts'
+import {
+  type Extent,
+  type Manifest,
+  noFingerprint,
+  timesOfUpload,
+  type WriterEpoch,
+} from './manifest.ts'
 import { joinAborted } from './merges.ts'
 import { newObjectName } from './object-names.ts'
 import { SegmentBuilder } from './segment-format.ts'
@@ -165,9 +171,8 @@ function extentAfter(
   }: Pick<Span, 'endOffset' | 'sizeBytes' | 'maxTimestamp'> & { readonly name: string },
   nowMs: number,
 ): Extent {
-  const retainedFromMs = maxTimestamp < 0n ? BigInt(Math.floor(nowMs)) : maxTimestamp
   const sizes = { sizeBytes: BigInt(sizeBytes), indexBytes: 1 }
-  return { name, baseOffset, endOffset, ...sizes, maxTimestamp, retainedFromMs }
+  return { name, baseOffset, endOffset, ...sizes, ...timesOfUpload(maxTimestamp, nowMs) }
 }
 
 /** Whether `extent` stems from {@link previewFold}, and so has no object. */

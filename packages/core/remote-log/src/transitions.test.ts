@@ -28,7 +28,7 @@ function upload(manifest: Manifest, count: number, epoch: number): Manifest {
   const { endOffset: baseOffset } = manifest
   const endOffset = baseOffset + BigInt(count)
   const name = newObjectName(manifest, { kind: 'segment', endOffset }, random)
-  const times = { maxTimestamp: endOffset, retainedFromMs: endOffset }
+  const times = { maxTimestamp: endOffset, retainedFromMs: endOffset, uploadedMs: endOffset }
   const extent = { name, baseOffset, endOffset, sizeBytes: BigInt(count), indexBytes: 1, ...times }
   return append(manifest, [
     { extent, epochs: [{ epoch, startOffset: baseOffset }], lastFingerprint: 7n },

@@ -10,6 +10,7 @@ import {
   type Extent,
   isPage,
   type Loss,
+  latestTimes,
   type Manifest,
   noFingerprint,
   sizeOf,
@@ -152,8 +153,7 @@ export function pageExtent(name: string, segments: readonly Extent[]): Extent {
     endOffset: (segments.at(-1) as Extent).endOffset,
     sizeBytes: sizeOf(segments),
     indexBytes: 0,
-    maxTimestamp: segments.map(({ maxTimestamp }) => maxTimestamp).reduce((a, b) => max(a, b)),
-    retainedFromMs: segments.map((segment) => segment.retainedFromMs).reduce((a, b) => max(a, b)),
+    ...latestTimes(segments),
   }
 }
 

@@ -4,6 +4,7 @@ import { type MetadataRuntime, noNetwork } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import { isHeld } from '@naru/metadata'
 import {
+  CopiedAppendTimes,
   DeletionConfirmations,
   fetchProducerSnapshot,
   HighWatermarkCheckpoint,
@@ -77,7 +78,7 @@ export async function startPartitions(
   const tiering = startTiering(options, metadata, disposables, storeTraffic)
   const isRejoining = isRejoiningBroker(metadata.image, config.nodeId)
   const producerLimit = new ProducerLimit(options, config.get('naru.producer.state.max.entries'))
-  const partitions = new Partitions({
+  const partitions: Partitions = new Partitions({
     nodeId: config.nodeId,
     image: metadata.image,
     directories,
@@ -97,6 +98,7 @@ export async function startPartitions(
       savedPrefix: (topicId, partition) => highWatermarks.take(topicId, partition),
       beforeTruncation: (truncation) =>
         saveSupersededRecords({ ...options, image: metadata.image, isRejoining }, truncation),
+      appendTimes: new CopiedAppendTimes(operations, (...key) => partitions.getById(...key)),
       fetchProducerSnapshot: (leader, request) =>
         fetchProducerSnapshot(operations, leader, request),
       onLeadership: (replica) => {
@@ -124,12 +126,9 @@ export async function startPartitions(
   serveRestoredEnds(operations, partitions)
   await metadata.follow(partitions)
   highWatermarks.start(() => partitions.all())
-  for (const { reserve } of directories.values()) {
-    reserve?.watch(() => {
-      // Creates the replicas that were deferred while the disk was full.
-      if (!reserve.isFull) partitions.applySnapshot().catch(options.onFatal)
-    })
-  }
+  // Creates the replicas that were deferred while the disk was full.
+  for (const { reserve } of directories.values())
+    reserve?.watch(() => reserve.isFull || partitions.applySnapshot().catch(options.onFatal))
   return { ...created, topicConfigs, directories, tiering }
 }
 

@@ -70,6 +70,8 @@ export function startTiering(
     metadata,
     compareLog: logComparer(options.operations, metadata),
     topicDefault: (name) => topicConfigs.setting('', name),
+    hasBuiltInRetention: () => topicConfigs.of('').countsFromAppend,
+    clusterTime: options.clusterTime,
     hasAuthorizer: options.config.get('authorizer.class.name') !== '',
     settings,
     clock,

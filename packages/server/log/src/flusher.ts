@@ -9,6 +9,7 @@
 
 import { mapConcurrently } from '@naru/async'
 import { assert, TransientSet } from '@naru/base'
+import { recordAppend, storeAppendTimes } from './append-times.ts'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
 import type { RoundRun } from './journal/round-run.ts'
 import type { Log } from './log.ts'
@@ -77,6 +78,8 @@ export interface FlusherOptions {
   readonly maxDirtyBytes: MaxDirtyBytes
   /** See {@link JournalLimits}. */
   readonly maxCycleBytes: () => number
+  /** Whether the machine's clock, which dates the files, differs from that of `storage`. */
+  readonly isClockWrong: () => boolean
   /** Called when the fsync of a segment starts. */
   readonly onSync?: (sync: Promise<void>) => void
   readonly onError: (error: unknown) => void
@@ -87,6 +90,7 @@ export class Flusher {
   readonly #completedLsn: () => bigint
   readonly #maxDirtyBytes: MaxDirtyBytes
   readonly #maxCycleBytes: () => number
+  readonly #isClockWrong: () => boolean
   readonly #onSync: FlusherOptions['onSync']
   readonly #onError: (error: unknown) => void
   readonly #states = new Map<Log, FlushState>()
@@ -104,6 +108,7 @@ export class Flusher {
     this.#completedLsn = options.completedLsn
     this.#maxDirtyBytes = options.maxDirtyBytes
     this.#maxCycleBytes = options.maxCycleBytes
+    this.#isClockWrong = options.isClockWrong
     this.#onSync = options.onSync
     this.#onError = options.onError
   }
@@ -182,7 +187,9 @@ export class Flusher {
    * because a flush claims to cover every completed round.
    */
   recordWritten(runs: readonly RoundRun[], lsn: bigint | undefined): void {
+    const [nowMs, isClockWrong] = [this.#storage.clock.now(), this.#isClockWrong()]
     for (const { log, run } of runs) {
+      if (run.kind !== 'truncate') recordAppend(run.segment, nowMs, isClockWrong)
       const state = this.#stateOf(log)
       const isInPlace = run.kind === 'in-place'
       if (state.dirty === undefined) this.#dirtyLogs.add(log)
@@ -306,6 +313,7 @@ export class Flusher {
 
   async #flush(log: Log, dirty: DirtyState): Promise<void> {
     const covered = this.#nextRecoveryPoint(log)
+    if (log.segments.some(({ fileTime }) => fileTime === 'stale')) await storeAppendTimes(log)
     for (const segment of dirty.segments) await this.syncSegment(segment)
     const state = this.#states.get(log)
     if (state === undefined) return

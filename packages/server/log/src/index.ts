@@ -1,3 +1,4 @@
+export { appendTimesOf, inheritAppendTimes } from './append-times.ts'
 export { copyFile, makeDurableDirectory, readFileIfPresent, replaceFile } from './atomic-file.ts'
 export { verifiedText, withChecksum } from './checksummed-text.ts'
 export type {
@@ -44,6 +45,7 @@ export {
   isActiveSegmentExpired,
   isRetentionLowered,
   type RetentionPolicy,
+  retainedSinceMs,
 } from './retention.ts'
 export { bytesFrom, describeSegments } from './segment-metadata.ts'
 export { discardDerivedState, readSnapshots } from './snapshot-loader.ts'

@@ -2,7 +2,6 @@ import type { RollPolicy } from './roll-policy.ts'
 
 export interface LogConfig extends RollPolicy {
   readonly indexIntervalBytes: number
-  readonly retentionMs: number
   readonly retentionBytes: number
   readonly fileDeleteDelayMs: number
 }

@@ -1,5 +1,5 @@
 import type { Slicer } from '@naru/async'
-import type { Clock, FileSystem, Logger, Random } from '@naru/base'
+import type { Clock, ClusterTime, FileSystem, Logger, Random } from '@naru/base'
 import type { LogDirectoryError } from './errors.ts'
 import type { MaxDirtyBytes } from './flusher.ts'
 import type { LogConfig } from './log-config.ts'
@@ -22,6 +22,8 @@ export interface LogDirectoryOptions {
   readonly path: string
   readonly fileSystem: FileSystem
   readonly clock: Clock
+  /** Tells when the machine's clock is wrong. `clock` must give the right time then. */
+  readonly clusterTime?: Pick<ClusterTime, 'recordTimeMs'>
   readonly random: Random
   readonly logger: Logger
   readonly openFiles: OpenFiles

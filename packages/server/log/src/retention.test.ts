@@ -1,3 +1,4 @@
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   expiredOffset,
@@ -94,3 +95,30 @@ it.each([
     expect(expiredOffset(segments, { retentionMs: 0, retentionBytes }, context)).toBe(offset)
   },
 )
+
+it('expires by age exactly the leading segments whose every counted time is old', () => {
+  const time = fc.nat(100)
+  const times = fc.array(fc.tuple(time, time), { minLength: 1, maxLength: 6 })
+  const clock = fc.oneof(fc.nat(200), fc.constant(-Infinity))
+  fc.assert(
+    fc.property(times, time, clock, fc.boolean(), (all, retentionMs, nowMs, flag) => {
+      const log = all.map(([stampMs, appendedMs], at) => ({ ...segment(at, stampMs), appendedMs }))
+      const policy = { retentionMs, retentionBytes: -1, countsFromAppend: flag }
+      const isOld = all.map((pair) =>
+        pair.slice(0, flag ? 2 : 1).every((ms) => ms + retentionMs < nowMs),
+      )
+      const expected = [...isOld.slice(0, -1), false].indexOf(false)
+      expect(expiredOffset(log, policy, { nowMs, highWatermark: 9n })).toBe(BigInt(expected))
+      expect(isActiveSegmentExpired(log.at(-1) as RetainedSegment, policy, nowMs)).toBe(
+        isOld.at(-1),
+      )
+    }),
+    { numRuns: 1_000 },
+  )
+})
+
+it('applies retention.bytes to new segments, and without a confirmed clock', () => {
+  const log = segments.map((it) => ({ ...it, appendedMs: 1e9 }))
+  const policy = { retentionMs: 1, retentionBytes: 200, countsFromAppend: true }
+  expect(expiredOffset(log, policy, { nowMs: -Infinity, highWatermark: 40n })).toBe(20n)
+})

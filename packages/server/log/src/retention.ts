@@ -6,6 +6,8 @@ export interface RetainedSegment {
   readonly sizeBytes: number
   /** Largest record timestamp, else the file's modification time. Undefined while empty. */
   readonly largestTimestampMs: number | undefined
+  /** No record was appended later than this. Omitted if only the timestamps count. */
+  readonly appendedMs?: number | undefined
 }
 
 export interface RetentionPolicy {
@@ -13,9 +15,15 @@ export interface RetentionPolicy {
   readonly retentionMs: number
   /** -1 for no limit. */
   readonly retentionBytes: number
+  /**
+   * Whether records must also have been appended `retentionMs` ago. An import keeps the timestamps
+   * of old records, which would otherwise be deleted within minutes.
+   */
+  readonly countsFromAppend?: boolean
 }
 
 export interface RetentionContext {
+  /** `ClusterTime.expiryTimeMs` */
   readonly nowMs: number
   readonly highWatermark: bigint
   /** The oldest record that a queue has not finished. Omitted if the topic has no queue. */
@@ -66,17 +74,19 @@ export function isActiveSegmentExpired(
 
 /** Whether `after` may expire records that `before` retains. */
 export function isRetentionLowered(before: RetentionPolicy, after: RetentionPolicy): boolean {
-  const isLower = (limit: keyof RetentionPolicy) =>
+  const isLower = (limit: 'retentionMs' | 'retentionBytes') =>
     after[limit] >= 0 && (before[limit] < 0 || after[limit] < before[limit])
   return isLower('retentionMs') || isLower('retentionBytes')
 }
 
-function isTooOld(
-  { largestTimestampMs }: RetainedSegment,
-  { retentionMs }: RetentionPolicy,
-  nowMs: number,
-): boolean {
-  return (
-    retentionMs >= 0 && largestTimestampMs !== undefined && nowMs - largestTimestampMs > retentionMs
-  )
+/** The time from which `retentionMs` counts for a segment. Infinity while it is empty. */
+export function retainedSinceMs(
+  { largestTimestampMs = Infinity, appendedMs = -Infinity }: RetainedSegment,
+  { countsFromAppend }: Pick<RetentionPolicy, 'countsFromAppend'>,
+): number {
+  return countsFromAppend ? Math.max(largestTimestampMs, appendedMs) : largestTimestampMs
+}
+
+function isTooOld(segment: RetainedSegment, policy: RetentionPolicy, nowMs: number): boolean {
+  return policy.retentionMs >= 0 && nowMs - retainedSinceMs(segment, policy) > policy.retentionMs
 }

@@ -1,8 +1,9 @@
 import type { Clock } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
+import type { RetentionPolicy } from './retention.ts'
 import type { Segment } from './segment.ts'
 
-export interface RollPolicy {
+export interface RollPolicy extends Pick<RetentionPolicy, 'retentionMs' | 'countsFromAppend'> {
   readonly segmentBytes: number
   readonly segmentMs: number
   readonly segmentIndexBytes: number
@@ -37,11 +38,22 @@ export function shouldRoll(
   const { segments } = log
   const active = segments.at(-1) as Segment
   if (!active.canHold(header.lastOffset, header.sizeBytes)) return true
+  const nowMs = clock.now()
   const isDue =
     active.sizeBytes + header.sizeBytes > segmentBytes ||
     (active.indexes?.offset.entries ?? 0) * 8 >= segmentIndexBytes ||
-    ageMs(segments, header, clock.now()) > segmentMs
+    ageMs(segments, header, nowMs) > segmentMs ||
+    postponesRetention(active, policy, nowMs)
   return isDue && !isBacklogged(log, clock)
+}
+
+/** Appends whose timestamps do not advance would otherwise renew a segment until it is full. */
+function postponesRetention(
+  { firstAppendMs = Infinity }: Segment,
+  { countsFromAppend = false, retentionMs }: RollPolicy,
+  nowMs: number,
+): boolean {
+  return countsFromAppend && retentionMs >= 0 && nowMs - firstAppendMs > retentionMs
 }
 
 function isBacklogged({ pendingRollsMs }: RollingLog, clock: Clock): boolean {

@@ -3,7 +3,7 @@
  * its largest record timestamp or, if that is unusable, by its file's last write. A damaged segment
  * must not seem older than it is, or all replicas would delete records that could be repaired.
  */
-import { max } from '@naru/base'
+import { type Clock, max } from '@naru/base'
 import { isCorruption } from './errors.ts'
 import type { Log } from './log.ts'
 import { batchAt, batchBoundary, readConsistently } from './log-reader.ts'
@@ -31,12 +31,18 @@ export interface DatingOptions {
    * reported as this old, its timestamp and its last batch are verified.
    */
   readonly removalAgeMs?: number
+  /** Whether to report `appendedMs`. See append-times.ts. */
+  readonly countsFromAppend?: boolean | undefined
 }
 
 /** Returns the segment metadata that retention and compaction use. Empty during a truncation. */
 export async function describeSegments(
   log: Log,
-  { maxTimestampMs = Number.POSITIVE_INFINITY, removalAgeMs = -1 }: DatingOptions = {},
+  {
+    maxTimestampMs = Number.POSITIVE_INFINITY,
+    removalAgeMs = -1,
+    countsFromAppend,
+  }: DatingOptions = {},
 ): Promise<readonly RetainedSegment[]> {
   const { storage } = log
   const hasTimestamp = ({ maxTimestamp }: Segment) =>
@@ -45,30 +51,34 @@ export async function describeSegments(
   const isDated = (segment: Segment) => hasTimestamp(segment) && segment.indexState !== 'partial'
   const metadata = await readConsistently(log, async () => {
     const writeTimes = new Map<Segment, WriteTime | undefined>()
+    const writtenMsOf = (segment: Segment) =>
+      lastWriteMs(segment, writeTimes.get(segment), storage.clock)
     const dateOf = (segment: Segment) => {
       const timestampMs = hasTimestamp(segment) ? Number(segment.maxTimestamp) : 0
       if (isDated(segment)) return timestampMs
-      const writtenMs = lastWriteMs(segment, writeTimes.get(segment), storage.clock.now())
+      const writtenMs = writtenMsOf(segment)
       return writtenMs === undefined ? undefined : Math.max(timestampMs, writtenMs)
     }
     const undated = new Set<Segment>()
     for (const segment of [...log.segments]) {
       await unlessDeleted(log, segment, storage.maxTimestampOf(log, segment))
-      if (!isDated(segment)) writeTimes.set(segment, await lastWrite(log, segment))
+      if (countsFromAppend || !isDated(segment))
+        writeTimes.set(segment, await lastWrite(log, segment))
       if (removalAgeMs < 0 || storage.clock.now() - (dateOf(segment) ?? 0) < removalAgeMs) continue
       await unlessDeleted(log, segment, storage.confirmMaxTimestamp(log, segment))
       if (await hasLostEnd(log, segment)) undated.add(segment)
     }
     // A segment with a lost end takes the date of the next one, which was written after that end.
-    const latestDateOf = (segment: Segment): number | undefined => {
+    const latest = (timeOf: typeof dateOf, segment: Segment): number | undefined => {
       const next = undated.has(segment) ? nextSegment(log, segment) : undefined
-      if (next === undefined) return dateOf(segment)
-      return Math.max(dateOf(segment) ?? 0, latestDateOf(next) ?? storage.clock.now())
+      if (next === undefined) return timeOf(segment)
+      return Math.max(timeOf(segment) ?? 0, latest(timeOf, next) ?? storage.clock.now())
     }
     return log.segments.map((segment) => ({
       baseOffset: segment.baseOffset,
       sizeBytes: segment.sizeBytes,
-      largestTimestampMs: latestDateOf(segment),
+      largestTimestampMs: latest(dateOf, segment),
+      appendedMs: countsFromAppend ? latest(writtenMsOf, segment) : undefined,
     }))
   })
   return metadata ?? []
@@ -108,6 +118,8 @@ interface WriteTime {
   readonly sizeBytes: number
   readonly modifiedMs: number
   readonly truncationCount: number
+  /** The monotonic time at which the file was found to have this size. */
+  readonly seenAtMs: number
 }
 
 /** Every check of retention and compaction would otherwise `stat` each of these segments. */
@@ -117,10 +129,14 @@ async function lastWrite(log: Log, segment: Segment): Promise<WriteTime | undefi
   const sizeBytes = readableBytes(log, segment)
   const { truncationCount } = log
   const known = lastWrites.get(segment)
-  if (known?.sizeBytes === sizeBytes && known.truncationCount === truncationCount) return known
-  const stat = sizeBytes === 0 ? undefined : await log.storage.fileSystem.stat(segment.path)
-  if (stat === undefined) return undefined
-  const written = { sizeBytes, modifiedMs: stat.modifiedMs, truncationCount }
+  const isSameFile = known?.sizeBytes === sizeBytes && known.truncationCount === truncationCount
+  if (isSameFile && known.modifiedMs === (segment.appendedMs ?? known.modifiedMs)) return known
+  if (sizeBytes === 0) return undefined
+  const modifiedMs =
+    segment.appendedMs ?? (await log.storage.fileSystem.stat(segment.path))?.modifiedMs
+  if (modifiedMs === undefined) return undefined
+  const seenAtMs = log.storage.clock.monotonic()
+  const written = { sizeBytes, modifiedMs, truncationCount, seenAtMs }
   lastWrites.set(segment, written)
   return written
 }
@@ -129,9 +145,13 @@ async function lastWrite(log: Log, segment: Segment): Promise<WriteTime | undefi
 function lastWriteMs(
   segment: Segment,
   written: WriteTime | undefined,
-  nowMs: number,
+  clock: Clock,
 ): number | undefined {
   if (segment.sizeBytes === 0) return undefined
+  const nowMs = clock.now()
   // The file's time does not cover appends that are still in flight.
-  return written?.sizeBytes === segment.sizeBytes ? written.modifiedMs : nowMs
+  if (written?.sizeBytes !== segment.sizeBytes) return nowMs
+  // A clock that was far ahead must not keep this segment, and all later ones, for as long.
+  const { modifiedMs, seenAtMs } = written
+  return modifiedMs > nowMs ? nowMs - (clock.monotonic() - seenAtMs) : modifiedMs
 }

@@ -42,6 +42,10 @@ export class Segment {
    * it is the file's modification time.
    */
   firstAppendMs: number | undefined
+  /** When the last record was appended. If undefined, the file's modification time tells. */
+  appendedMs: number | undefined
+  /** Whether that time is overridden, or is `stale` and has yet to be. See append-times.ts. */
+  fileTime: 'natural' | 'overridden' | 'stale' = 'natural'
   /** Whether the stored time index was ever read, so that `maxTimestamp` is known. */
   wasLoaded = false
   #bytesSinceIndexEntry = 0

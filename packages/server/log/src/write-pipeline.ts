@@ -90,6 +90,8 @@ export class WritePipeline {
     this.flusher = new Flusher({
       storage: this.storage,
       completedLsn: () => this.groupCommit.completedLsn,
+      isClockWrong: () =>
+        options.clusterTime !== undefined && options.clusterTime.recordTimeMs() === undefined,
       maxDirtyBytes: options.maxDirtyBytes ?? defaultMaxDirtyBytes,
       onSync: timed('segment'),
       maxCycleBytes: () => journal.limits.maxCycleBytes,

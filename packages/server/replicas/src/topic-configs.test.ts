@@ -35,3 +35,30 @@ it('follows changes of the cluster, broker and topic configs', () => {
   }
   expect(seen).toEqual([604_800_000, 0, 1, 2, 1, 0, 604_800_000])
 })
+
+it.each([
+  [resourceTypes.broker, '', 'log.retention.ms'],
+  [resourceTypes.broker, '1', 'log.retention.ms'],
+  [resourceTypes.topic, 'orders', 'retention.ms'],
+])(
+  'ends the built-in retention while resource %i %j has %s, even at its default',
+  (type, resource, name) => {
+    const { set, configs } = setup()
+    const flags = () => {
+      const { countsFromAppend, tiering } = configs.of('orders')
+      return [countsFromAppend, tiering.localRetention.countsFromAppend]
+    }
+    set(type, resource, name, '604800000')
+    expect(flags()).toEqual([false, false])
+    set(type, resource, name, null)
+    expect(flags()).toEqual([true, true])
+    set(resourceTypes.topic, 'orders', 'local.retention.ms', '1')
+    expect(flags()).toEqual([true, false])
+  },
+)
+
+it('has no built-in retention on a broker with a static one', () => {
+  const topicDefaults = new Map([['retention.ms', '604800000']])
+  const configs = new TopicConfigs(emptyImage(), { nodeId: 1, topicDefaults })
+  expect(configs.of('orders').countsFromAppend).toBe(false)
+})

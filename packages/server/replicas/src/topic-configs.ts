@@ -76,16 +76,21 @@ export class TopicConfigs {
       this.#cache = { own, cluster, configs: new WeakMap() }
     const { configs } = this.#cache
     const overrides = this.#settingsOf(resourceTypes.topic, topic)
-    const config = configs.get(overrides) ?? parseTopicConfig((name) => this.setting(topic, name))
+    const config = configs.get(overrides) ?? parseTopicConfig((name) => this.#chosen(topic, name))
     configs.set(overrides, config)
     return config
   }
 
   setting(topic: string, name: TopicConfigName): string {
+    return this.#chosen(topic, name) ?? defaultTopicConfig(this.#broker.topicDefaults, name)
+  }
+
+  /** The value that is set on the topic or on brokers, if any. */
+  #chosen(topic: string, name: TopicConfigName): string | undefined {
     const { nodeId, topicDefaults } = this.#broker
     const override = this.#settingsOf(resourceTypes.topic, topic).get(name)
     const dynamic = override ?? dynamicTopicDefault(this.#image, nodeId, name)
-    return dynamic ?? defaultTopicConfig(topicDefaults, name)
+    return dynamic ?? topicDefaults.get(name)
   }
 
   /** Describes every key of a topic with its config source. */

@@ -2,7 +2,7 @@
  * What tiered storage needs from its broker. The numbered rules are those of
  * docs/internals/TIERED-STORAGE.md.
  */
-import type { Clock, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
+import type { Clock, ClusterTime, Logger, ObjectStore, ObjectStoreError, Random } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
 import type { MetadataImage, StartOffsetUpdate } from '@naru/metadata'
 import type { KafkaError, NodeId, TopicConfigName, TopicId } from '@naru/model'
@@ -70,6 +70,9 @@ export interface ClusterPorts {
   readonly topicDefault: (name: TopicConfigName) => string
   /** Whether this broker enforces ACLs. */
   readonly hasAuthorizer: boolean
+  /** Whether nobody has set a default for `retention.ms` on this broker. */
+  readonly hasBuiltInRetention: () => boolean
+  readonly clusterTime: Pick<ClusterTime, 'expiryTimeMs'>
   readonly settings: Omit<TieringSettings, 'pageSize' | 'cacheBytes'>
   readonly clock: Clock
   readonly random: Random

@@ -332,7 +332,8 @@ const keys = [
     name: 'log.retention.hours',
     ...int,
     default: '168',
-    documentation: 'Retention time; -1 for no limit.',
+    documentation:
+      'Retention time; -1 for no limit. If no retention time is set, records are also kept for seven days after they were appended.',
   },
   {
     name: 'log.retention.minutes',

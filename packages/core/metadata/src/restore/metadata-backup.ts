@@ -11,6 +11,7 @@ import {
   reassignmentThrottleKey,
   resourceTypes,
   type TopicConfigName,
+  topicConfigKey,
   topicConfigKeys,
   transactionStateTopic,
 } from '@naru/model'
@@ -203,6 +204,21 @@ export function retentionOf(
     hasPolicy(backup, topic, 'delete') ? Number(cleanupSetting(backup, topic, key) ?? -1) : -1
   return { retentionMs: limit('retention.ms'), retentionBytes: limit('retention.bytes') }
 }
+
+/** Whether the topic gets the built-in retention if it is restored on brokers that have it. */
+export function leavesRetentionUnset(backup: MetadataBackup, topic: BackupTopic): boolean {
+  const key = topicConfigKey('retention.ms')
+  if (topic.configs.some(({ name }) => name === key?.name)) return false
+  if (cleanupSetting(backup, topic, 'retention.ms') !== key?.default) return false
+  const dynamic = dynamicKeys.getOrInsertComputed(backup, ({ settings }) => {
+    const records = settings.flatMap((batch) => decodeMetadataRecords(batch))
+    return new Set(records.flatMap((it) => (it.type === 'config' ? it.name : [])))
+  })
+  return !dynamic.has(key?.synonym ?? '')
+}
+
+/** The names of the configs that a backup sets. A restore asks for each of its partitions. */
+const dynamicKeys = new WeakMap<MetadataBackup, Set<string>>()
 
 function hasPolicy(backup: Defaults, topic: BackupTopic, policy: 'compact' | 'delete'): boolean {
   return listOf(cleanupSetting(backup, topic, 'cleanup.policy') ?? '').includes(policy)

@@ -41,8 +41,12 @@ export class LogEnvironment {
   /** Set when faults are injected, so that going offline is not a violation. */
   mayFail = false
   /** Takes effect at the next startup. */
-  overrides: Partial<Pick<LogDirectoryOptions, 'slicer' | 'reserve' | 'logger' | 'onTruncated'>> =
-    {}
+  overrides: Partial<
+    Pick<
+      LogDirectoryOptions,
+      'slicer' | 'reserve' | 'logger' | 'onTruncated' | 'clock' | 'clusterTime'
+    >
+  > = {}
   readonly #sizes: Sizes
   readonly #checker: LogChecker = new LogChecker(this)
   readonly #inFlight = new Set<Promise<void>>()

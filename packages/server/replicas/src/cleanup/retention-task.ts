@@ -11,6 +11,8 @@
  * applies only `local.retention.*`, which waits for the upload to the object store. The remote log
  * applies the total limits, which may also delete records that were never uploaded.
  *
+ * Nothing expires by age unless the other brokers confirm this broker's clock.
+ *
  * Invariant: retention deletes only committed records (those below the high watermark), and local
  * retention only records whose upload is confirmed.
  *
@@ -220,13 +222,15 @@ export class RetentionTask {
     // Avoids loading an empty log.
     if (!isTiered && log.logStartOffset === log.logEndOffset) return
     const leader = await replica.open()
+    await replica.deps.appendTimes?.apply(replica)
     // Followers adopt the leader's log start offset.
     if (leader === undefined) return
     replica.remoteLog?.applyRetention()
-    const nowMs = this.#options.clock.now()
+    const nowMs = replica.deps.clusterTime.expiryTimeMs()
     // An uploaded record with a future timestamp must not stay on the disk (KAFKA-20609).
-    const maxTimestampMs = isTiered ? nowMs : undefined
-    const dating = { maxTimestampMs, removalAgeMs: policy().retentionMs }
+    const maxTimestampMs = isTiered ? this.#options.clock.now() : undefined
+    const { retentionMs: removalAgeMs, countsFromAppend } = policy()
+    const dating = { maxTimestampMs, removalAgeMs, countsFromAppend }
     let segments = await describeSegments(log, dating)
     const active = segments.at(-1)
     if (active === undefined) return

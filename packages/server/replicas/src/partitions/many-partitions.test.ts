@@ -129,6 +129,7 @@ describe.each([50, 150])('with %i partitions', (count) => {
     const record = { key: null, value: null, headers: [], timestamp: 1n }
     for (const replica of replicas) {
       await env.clock.drive(replica.open())
+      replica.config = { ...replica.config, retentionMs: 1_000, countsFromAppend: false }
       appendFromCoordinator(replica, encodeBatch([record]))
     }
     await env.until(() => replicas.every(({ leader }) => leader?.highWatermark === 1n))

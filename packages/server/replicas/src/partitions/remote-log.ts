@@ -6,6 +6,7 @@
  * start offset. Only the leader opens the remote log. The numbered rules are those of
  * docs/internals/TIERED-STORAGE.md.
  */
+import type { ClusterTime } from '@naru/base'
 import { sleep } from '@naru/base'
 import { type Log, type LogDirectory, LogDirectoryError, type ReadRequest } from '@naru/log'
 import type { KafkaError, Result, TopicConfig, TopicId } from '@naru/model'
@@ -23,7 +24,10 @@ export interface TieredReplica {
   readonly log: Log
   readonly directory: LogDirectory
   readonly state: PartitionState
-  readonly deps: RoleDependencies & { readonly remoteLogs?: RemoteLogs }
+  readonly deps: RoleDependencies & {
+    readonly clusterTime: ClusterTime
+    readonly remoteLogs?: RemoteLogs
+  }
   readonly leader: PartitionLeader | undefined
   readonly leaderReplica: LeaderReplica | undefined
   readonly lastStableOffset: bigint

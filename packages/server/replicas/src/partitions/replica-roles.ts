@@ -10,6 +10,7 @@ import {
   isDisaster,
   type MirrorTruncation,
   type NodeId,
+  type TopicConfig,
   type TopicId,
 } from '@naru/model'
 import {
@@ -28,6 +29,7 @@ import {
 } from '@naru/replication'
 import type { BatchDependencies } from './batch-dependencies.ts'
 import type { CommittedPrefix } from './commit-tracker.ts'
+import type { CopiedAppendTimes } from './copied-append-times.ts'
 import type { PartitionState } from './partition-state.ts'
 import type { ProducerLimit } from './producer-limit.ts'
 import type { ProducerSnapshotRequest } from './producer-snapshots.ts'
@@ -62,6 +64,7 @@ export interface RoleDependencies {
   readonly admission: AppendAdmission
   /** Called when a follower has stopped, because its leader lacks committed records. */
   onDiverged(follower: FollowerReplica): void
+  readonly appendTimes?: CopiedAppendTimes
   queues?(): QueuePositions | undefined
   /** From the latest metadata. */
   partitionCountOf?(topicId: TopicId): number | undefined
@@ -113,6 +116,7 @@ export interface ReplicaOwner<R> extends RoleDependencies, BatchDependencies {
 interface Replica {
   readonly topicId: TopicId
   readonly partition: number
+  readonly config: TopicConfig
   readonly log: Log
   readonly directory: LogDirectory
   readonly state: PartitionState
@@ -187,6 +191,8 @@ export function createFollower(replica: Replica, start: RoleStart): FollowerRepl
   const { topicId, partition, log, directory } = replica
   const { logStartOffset, logEndOffset } = log
   const highWatermark = clamp(start.highWatermark, logStartOffset, logEndOffset)
+  if (logStartOffset === logEndOffset && !start.assignment.isr.includes(nodeId))
+    replica.deps.appendTimes?.request(replica, leader)
   const follower: FollowerReplica = new FollowerReplica({
     topicId,
     partition,

@@ -3,7 +3,7 @@
  * leader.
  */
 
-import { MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
+import { type ClusterTime, MemoryPool, silentLogger, TimeSlicer } from '@naru/base'
 import { SeededRandom, type SimulatedClock, SimulatedDisk, trustedTime } from '@naru/fakes'
 import { LogDirectory, OpenFiles } from '@naru/log'
 import { emptyImage } from '@naru/metadata'
@@ -46,6 +46,7 @@ export interface ReplicaOverrides {
   readonly isHeld?: () => boolean
   readonly loadBackup?: () => Promise<void> | undefined
   readonly producerLimit?: ProducerLimit
+  readonly clusterTime?: ClusterTime
   /** By topic config name. */
   readonly topicDefaults?: Map<string, string>
 }

@@ -127,3 +127,17 @@ it('sends no request for a retained topic, and deletes it once the backup has it
   await run(5_000)
   expect(store.keys()).toEqual([])
 })
+
+it('keeps a retained topic beyond its expiry while the clock is not confirmed', async () => {
+  const { clock, store, broker, prefix, run } = setUp()
+  broker.cluster.nowMs = clock.now()
+  broker.deleteTopic('orders')
+  broker.isClockConfirmed = false
+  broker.cluster.nowMs += 2 * 86_400_000
+  await clock.drive(clock.sleep(2 * 86_400_000))
+  for (let pass = 0; pass < 2; pass++) await run(5_000)
+  expect(store.keys(prefix)).not.toEqual([])
+  broker.isClockConfirmed = true
+  for (let pass = 0; pass < 2; pass++) await run(5_000)
+  expect(store.keys(prefix)).toEqual([])
+})

@@ -64,8 +64,8 @@ export class RemoteLogDeleter {
 
   /** Releases the retained logs that have expired, unless a restore is still reading them. */
   async #releaseExpired(): Promise<void> {
-    const { metadata, clock, signal } = this.#ports
-    const nowMs = clock.now()
+    const { metadata, clusterTime, signal } = this.#ports
+    const nowMs = clusterTime.expiryTimeMs()
     const expired = retainedLogs(metadata.image).filter((it) => it.retained.expiresAtMs <= nowMs)
     if (expired.length === 0) return
     const restores = unfinishedRestores(metadata.image)

@@ -7,7 +7,8 @@
  * docs/internals/TIERED-STORAGE.md.
  */
 import { mapConcurrently, type Semaphore } from '@naru/async'
-import { backoffMs, DecodeError, type Logger, max, TimeSlicer } from '@naru/base'
+import { backoffMs, DecodeError, type Logger, TimeSlicer } from '@naru/base'
+import { retainedSinceMs } from '@naru/log'
 import {
   canJoin,
   chunksOf,
@@ -15,6 +16,7 @@ import {
   type Extent,
   isPage,
   joinContents,
+  latestTimes,
   type Manifest,
   type MergePolicy,
   mergeSegments,
@@ -30,7 +32,7 @@ import { readSegment } from '../status/verify-segment.ts'
 import { TaskStatus } from '../task-status.ts'
 import { deleteDropped } from './garbage.ts'
 import type { Losses } from './losses.ts'
-import { retainedRemoteOffset } from './retention.ts'
+import { describeExtent, retainedRemoteOffset } from './retention.ts'
 import type { UploaderOptions } from './uploader.ts'
 
 const defaultFanIn = 8
@@ -159,16 +161,19 @@ export class Merger {
   /** Retention deletes whole segments, so a merged one spans at most half of a retention limit. */
   #policyOf(manifest: Manifest): MergePolicy {
     const { replica, settings, clock } = this.#options
-    const { segmentBytes, segmentMs, retentionBytes, retentionMs } = replica.config
+    const { segmentBytes, segmentMs, retentionBytes, retentionMs, countsFromAppend } =
+      replica.config
     const halfOf = (limit: number) => (limit < 0 ? Infinity : limit / 2)
     const soon = {
       retentionMs: maxRetentionShare * retentionMs,
       retentionBytes: maxRetentionShare * retentionBytes,
+      countsFromAppend,
     }
     return {
       fanIn: settings.mergeFanIn ?? defaultFanIn,
       maxBytes: Math.min(settings.segmentBytes, segmentBytes, halfOf(retentionBytes)),
       maxSpanMs: Math.min(segmentMs, halfOf(retentionMs)),
+      retainedSinceMs: (extent) => retainedSinceMs(describeExtent(extent), soon),
       minOffset: retainedRemoteOffset(manifest, soon, clock.now()),
       barriers: this.#barriers,
     }
@@ -220,12 +225,16 @@ export class Merger {
       if (slicer.shouldYield()) await slicer.yield()
       builder.addChunk(chunk)
     }
-    const retainedFromMs = sources.map((it) => it.retainedFromMs).reduce((a, b) => max(a, b))
+    const { retainedFromMs, uploadedMs } = latestTimes(sources)
     return commit(async (manifest) => {
       const { endOffset } = builder
       const name = newObjectName(manifest, { kind: 'segment', endOffset }, random)
       const { parts, extent } = builder.build(name, aborted, clock.now())
-      const merged = mergeSegments(manifest, { replaced, segments }, { ...extent, retainedFromMs })
+      const merged = mergeSegments(
+        manifest,
+        { replaced, segments },
+        { ...extent, retainedFromMs, uploadedMs },
+      )
       if (merged !== undefined) await objects.store.put(objects.keyOf(name), parts)
       return merged
     })

@@ -21,7 +21,10 @@ export async function retainedStartOffset(
   replica: TieredReplica,
   manifest: Manifest,
 ): Promise<bigint> {
-  const segments = [...manifest.extents.map(describe), ...(await localTail(replica, manifest))]
+  const segments = [
+    ...manifest.extents.map(describeExtent),
+    ...(await localTail(replica, manifest)),
+  ]
   return applyRetention(replica, segments, manifest.startOffset)
 }
 
@@ -48,7 +51,8 @@ async function applyRetention(
   startOffset: bigint,
 ): Promise<bigint> {
   const { leader, deps, topicId } = replica
-  const context = { nowMs: deps.clock.now(), highWatermark: leader?.highWatermark ?? 0n }
+  const nowMs = deps.clusterTime.expiryTimeMs()
+  const context = { nowMs, highWatermark: leader?.highWatermark ?? 0n }
   const startFor = (unfinishedOffset?: bigint) =>
     max(startOffset, expiredOffset(segments, replica.config, { ...context, unfinishedOffset }))
   const expired = startFor()
@@ -67,13 +71,19 @@ export function retainedRemoteOffset(
   nowMs: number,
 ): bigint {
   const tail = { baseOffset: endOffset, sizeBytes: 0, largestTimestampMs: undefined }
-  const segments = [...extents.map(describe), tail]
+  const segments = [...extents.map(describeExtent), tail]
   const offset = expiredOffset(segments, policy, { nowMs, highWatermark: endOffset })
   return max(startOffset, max(offset, (segments[0] as RetainedSegment).baseOffset))
 }
 
-function describe({ baseOffset, sizeBytes, retainedFromMs }: Extent): RetainedSegment {
-  return { baseOffset, sizeBytes: Number(sizeBytes), largestTimestampMs: Number(retainedFromMs) }
+export function describeExtent(extent: Extent): RetainedSegment {
+  const { baseOffset, sizeBytes, retainedFromMs, uploadedMs } = extent
+  return {
+    baseOffset,
+    sizeBytes: Number(sizeBytes),
+    largestTimestampMs: Number(retainedFromMs),
+    appendedMs: Number(uploadedMs),
+  }
 }
 
 /** The local segments from the manifest's end offset on. The first may be partly uploaded. */
@@ -84,7 +94,8 @@ async function localTail(
   const { log } = replica
   // Measured first, so that an append in between makes the estimate smaller, which retains more.
   const tailBytes = (await bytesFrom(log, endOffset)) ?? 0
-  const segments = await describeSegments(log, { removalAgeMs: replica.config.retentionMs })
+  const { retentionMs: removalAgeMs, countsFromAppend } = replica.config
+  const segments = await describeSegments(log, { removalAgeMs, countsFromAppend })
   const index = segments.findLastIndex(({ baseOffset }) => baseOffset <= endOffset)
   const first = segments[index]
   if (first === undefined) return []

@@ -113,6 +113,7 @@ async function describe(
       indexBytes,
       maxTimestamp,
       retainedFromMs: maxTimestamp < 0n ? page.retainedFromMs : maxTimestamp,
+      uploadedMs: page.uploadedMs,
     }
     return { extent, isSuspect: firstBatch === undefined || chunk !== index.chunks.at(-1) }
   }

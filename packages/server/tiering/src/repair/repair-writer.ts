@@ -127,10 +127,11 @@ export class RepairWriter {
     return this.#finish(builder, piece, [])
   }
 
-  /** A segment without timestamps expires when the replaced one would have. */
+  /** The segment expires no later than the replaced one would have. */
   #finish(builder: SegmentBuilder, { extent }: Piece, aborted: readonly TransactionRange[]) {
     const name = this.#name('segment', builder.endOffset)
-    return builder.build(name, aborted, Number(extent.retainedFromMs))
+    const built = builder.build(name, aborted, Number(extent.retainedFromMs))
+    return { ...built, extent: { ...built.extent, uploadedMs: extent.uploadedMs } }
   }
 
   async #uploadPage(extents: readonly Extent[]): Promise<Extent> {

@@ -419,6 +419,27 @@ it.each([
   expect(Object.fromEntries(expired)).toMatchObject({ orders, prices: [0n, 0n] })
 })
 
+it.each([
+  { retentionMs: null, hasBuiltInRetention: true, expired: 0n },
+  { retentionMs: null, hasBuiltInRetention: false, expired: 1n },
+  { retentionMs: '604800000', hasBuiltInRetention: true, expired: 1n },
+])('reports old records of a backup only under a retention that is set: %o', async (test) => {
+  const { old, backUp, newCluster } = await setUp(true)
+  const topic = { resourceType: resourceTypes.topic, resourceName: 'prices' }
+  const brokers = { resourceType: resourceTypes.broker, resourceName: '' }
+  const { image } = old.cluster
+  replay(image, { type: 'config', ...topic, name: 'cleanup.policy', value: 'compact,delete' })
+  replay(image, { type: 'config', ...brokers, name: 'log.retention.ms', value: test.retentionMs })
+  old.createTopic('later')
+  await backUp()
+  const { broker, restore } = newCluster('new')
+  broker.hasBuiltInRetention = test.hasBuiltInRetention
+  const status = await restore(true)
+  const topics = isError(status) ? [] : (status.report?.topics ?? [])
+  const [partition] = topics.find(({ name }) => name === 'prices')?.partitions ?? []
+  expect(partition?.expiredCount).toBe(test.expired)
+})
+
 it('restores the topics of a queue, and does not report their records as expired', async () => {
   const { old, backUp, newCluster } = await setUp(true)
   const changes = [{ name: 'naru.share.defaults', operation: 'set', value: 'queue' } as const]

@@ -32,14 +32,21 @@ it.each([
 function compare(
   { clock, log, state }: TestLog,
   batches: readonly Buffer[],
-  { startOffset = 0n, retentionBytes = -1, retentionMs = -1, hasQueue = false } = {},
+  {
+    startOffset = 0n,
+    retentionBytes = -1,
+    retentionMs = -1,
+    hasQueue = false,
+    countsFromAppend = false,
+    nowMs = 1_000,
+  } = {},
 ) {
   const replica = {
     log,
     state,
-    config: { retentionBytes, retentionMs },
+    config: { retentionBytes, retentionMs, countsFromAppend },
     deps: {
-      clock: { now: () => 1_000 },
+      clusterTime: { expiryTimeMs: () => nowMs },
       queues: () => ({ mayHaveQueues: () => hasQueue }),
     },
     open: async () => {},
@@ -75,4 +82,8 @@ it('tells whether the retention on the disks explains a deletion in the store', 
   expect(await isExpired({ retentionMs: 899 })).toBe(true)
   expect(await isExpired({ retentionMs: 900 })).toBe(false)
   expect(await isExpired({ retentionMs: 899, hasQueue: true })).toBe(false)
+  expect(await isExpired({ retentionMs: 899, nowMs: -Infinity })).toBe(false)
+  const builtIn = { startOffset: 2n, retentionMs: 1_000, countsFromAppend: true }
+  expect(await isExpired({ ...builtIn, nowMs: test.clock.now() })).toBe(false)
+  expect(await isExpired({ ...builtIn, nowMs: test.clock.now() + 1_001 })).toBe(true)
 })

@@ -4,7 +4,7 @@
  * no clients yet, because the cluster is held for the restore.
  */
 import { max, min } from '@naru/base'
-import { batchForTimestamp, bytesFrom } from '@naru/log'
+import { batchForTimestamp, bytesFrom, describeSegments, type RetainedSegment } from '@naru/log'
 import { array, boolean, bytes, int32, int64, string, struct, tagged, uuid } from '@naru/protocol'
 import { compareLog, type Manifest, manifestCodec, sharedEndOffset } from '@naru/remote-log'
 import type { LocalReplica, Partitions } from '@naru/replicas'
@@ -64,11 +64,18 @@ export async function compareReplica(
 async function isExpiredBelow(replica: LocalReplica, offset: bigint) {
   const { log, deps } = replica
   if (offset <= log.logStartOffset) return false
-  const { retentionBytes, retentionMs } = replica.config
+  const { retentionBytes, retentionMs, countsFromAppend } = replica.config
   if (retentionBytes >= 0 && ((await bytesFrom(log, offset)) ?? -1) >= retentionBytes) return true
   // No coordinator serves during a restore, so any record of a queue may be an unfinished job.
   if (retentionMs < 0 || deps.queues?.()?.mayHaveQueues(replica.topicId)) return false
-  const timestamp = BigInt(Math.floor(deps.clock.now() - retentionMs))
+  const oldestMs = deps.clusterTime.expiryTimeMs() - retentionMs
+  if (!Number.isFinite(oldestMs)) return false
+  // Uploads cut a local segment into parts, which expire one by one, so only whole ones can tell.
+  const segments = countsFromAppend ? await describeSegments(log, { countsFromAppend }) : []
+  const isRecent = ({ appendedMs = -Infinity }: RetainedSegment, index: number) =>
+    appendedMs >= oldestMs && (segments[index + 1]?.baseOffset ?? log.logEndOffset) <= offset
+  if (segments.some(isRecent)) return false
+  const timestamp = BigInt(Math.floor(oldestMs))
   const range = { from: log.logStartOffset, upTo: offset }
   return (await batchForTimestamp(log, { timestamp, ...range })) === undefined
 }

@@ -15,6 +15,7 @@ import {
   type ClusterRestore,
   isActive,
   isHeld,
+  leavesRetentionUnset,
   type RecordSource,
   recordSourceOf,
   retentionOf,
@@ -336,9 +337,13 @@ export class TopicTakeover {
     if (!isKept && source === 'backup' && choice === 'store') await this.#verifyBackup(objects)
     const isChecked = !isKept && source === 'remote-log'
     const nowMs = clock.now()
-    const retention = retentionOf(stored.backup, this.#topic)
-    // A queue keeps unfinished jobs at any age, and its progress is not restored yet.
-    if (this.#plan.queueTopics.has(this.#topic.name)) retention.retentionMs = -1
+    const countsFromAppend =
+      this.#ports.hasBuiltInRetention() && leavesRetentionUnset(stored.backup, this.#topic)
+    const retention = { ...retentionOf(stored.backup, this.#topic), countsFromAppend }
+    // A queue keeps unfinished jobs at any age, and its progress is not restored yet. The records
+    // of a backup are appended again.
+    if (this.#plan.queueTopics.has(this.#topic.name) || (countsFromAppend && source === 'backup'))
+      retention.retentionMs = -1
     const described = describePartition(manifest, {
       retention,
       authorEpoch: stored.authorEpoch,

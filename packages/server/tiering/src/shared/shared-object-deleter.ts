@@ -75,14 +75,15 @@ export class SharedObjectDeleter {
    * whose clock is ahead would otherwise keep deleted records in the store for longer.
    */
   #selectExpired(listed: readonly SharedObject[], ownerEpoch: number): SharedObject[] {
-    const nowMs = this.#ports.clock.now()
+    const { clock, clusterTime } = this.#ports
+    const [nowMs, expiryTimeMs] = [clock.now(), clusterTime.expiryTimeMs()]
     const previous = this.#uploadedMs
     this.#uploadedMs = new Map()
     return listed.filter((object) => {
       const uploadedMs = previous.get(object.key) ?? Math.min(object.uploadedMs, nowMs)
       this.#uploadedMs.set(object.key, uploadedMs)
       if (object.ownerEpoch !== ownerEpoch) return object.ownerEpoch < ownerEpoch
-      return uploadedMs + object.lifetimeMs <= nowMs
+      return uploadedMs + object.lifetimeMs <= expiryTimeMs
     })
   }
 }

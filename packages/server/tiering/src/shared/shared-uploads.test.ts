@@ -255,6 +255,15 @@ it('partitions get segments when their periods end, and the objects are then del
   expect([objects(), store.keys('logs/')]).toEqual([[], keys])
 })
 
+it('no object expires while the clock is not confirmed', async () => {
+  const { broker, write, advance, collect, objects } = await setUp(3, 10)
+  await write(5)
+  broker.isClockConfirmed = false
+  await advance(settings.sweepIntervalMs)
+  await collect()
+  expect(objects()).toHaveLength(5)
+})
+
 it('an expired object is folded first if its partitions have no leader', async () => {
   const { broker, logs, write, advance, collect, objects, valuesOf } = await setUp(3, 100)
   await write(3)

@@ -24,6 +24,9 @@ export class TestBroker {
   /** By default, no leader responds. */
   compareLog: ClusterPorts['compareLog'] = async () => undefined
 
+  hasBuiltInRetention = false
+  isClockConfirmed = true
+
   constructor(clock: SimulatedClock, store: SimulatedObjectStore, nodeIds = [1]) {
     const cluster = new TestCluster(...nodeIds)
     cluster.settings = { ...settingsWith(), hasRemoteStorage: true }
@@ -51,6 +54,8 @@ export class TestBroker {
       metadata: metadata as ClusterPorts['metadata'],
       topicDefault: (name) => cluster.settings.configDefault(name),
       hasAuthorizer: true,
+      hasBuiltInRetention: () => this.hasBuiltInRetention,
+      clusterTime: { expiryTimeMs: () => (this.isClockConfirmed ? clock.now() : -Infinity) },
       settings: {
         segmentBytes: 1_000,
         chunkBytes: 300,

@@ -1,5 +1,5 @@
 import { silentLogger } from '@naru/base'
-import { SeededRandom, SimulatedClock, SimulatedObjectStore } from '@naru/fakes'
+import { SeededRandom, SimulatedClock, SimulatedObjectStore, trustedTime } from '@naru/fakes'
 import { kafkaErrors } from '@naru/model'
 import { encodeBatch } from '@naru/records'
 import { type Manifest, manifestCodec } from '@naru/remote-log'
@@ -47,6 +47,7 @@ export class TestPartition {
   /** The log start offset in the metadata. */
   recordedOffset = 0n
   queues: QueuePositions | undefined
+  isClockConfirmed = true
   readonly #startOffsets: StartOffsetRegistry = {
     get: () => this.recordedOffset,
     update: async ({ startOffset, isInManifest }) => {
@@ -91,9 +92,12 @@ export class TestPartition {
       'retention.ms': -1,
       ...configs,
     }
-    const topicDefaults = new Map(Object.entries(all).map(([name, value]) => [name, String(value)]))
+    const chosen = Object.entries(all).filter(([, value]) => value !== undefined)
+    const expiryTimeMs = () => (this.isClockConfirmed ? clock.now() : -Infinity)
+    const clusterTime = { ...trustedTime(clock), expiryTimeMs }
+    const topicDefaults = new Map(chosen.map(([name, value]) => [name, String(value)]))
     const start = { ...soleLeader, leaderEpoch, ...change }
-    const overrides = { remoteLogs, topicDefaults, queues: () => this.queues }
+    const overrides = { remoteLogs, topicDefaults, clusterTime, queues: () => this.queues }
     const started = startReplica(clock, start, undefined, overrides)
     return (await clock.drive(started)).replica
   }

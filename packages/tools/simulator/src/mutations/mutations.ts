@@ -14,6 +14,7 @@ import { producerMutations } from './producers.ts'
 import { raftMutations } from './raft.ts'
 import { replicationMutations } from './replication.ts'
 import { restoredBrokerMutations, restoredRaftMutations } from './restores.ts'
+import { retentionMutations } from './retention.ts'
 import { shareMutations } from './shares.ts'
 import { tieringMutations } from './tiering.ts'
 import { transactionMutations } from './transactions.ts'
@@ -22,7 +23,7 @@ import { transactionMutations } from './transactions.ts'
 export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
   ['cluster', clusterMutations],
   ['groups', [...groupMutations, ...groupCheckpointMutations]],
-  ['log', [...logMutations, ...compactionMutations]],
+  ['log', [...logMutations, ...compactionMutations, ...retentionMutations]],
   ['partition', partitionMutations],
   ['producers', producerMutations],
   ['raft', [...raftMutations, ...restoredRaftMutations]],
