@@ -475,22 +475,17 @@ describe('persistent queries', () => {
        CREATE STREAM kept_annals AS SELECT * FROM annals;
        CREATE STREAM brief_annals WITH (RETENTION_MS=60000) AS SELECT * FROM annals;`,
     )
-    const [live] = await executeSql(
-      server,
-      'CREATE STREAM live_annals AS SELECT * FROM annals;',
-      fromLatest,
-    )
-    expect(JSON.stringify(kept.warnings)).toMatch(/without a time limit.*2021-01-01/)
-    expect([brief.warnings, live.warnings]).toEqual([[], []])
+    expect([kept.warnings, brief.warnings]).toEqual([[], []])
+    await expect.poll(() => queryRows(server, 'SELECT k FROM kept_annals'), poll).toEqual([['a']])
     expect(await client.admin.describeTopicConfigs('KEPT_ANNALS')).toContainEqual(
-      expect.objectContaining({ name: 'retention.ms', value: '-1' }),
+      expect.objectContaining({ name: 'retention.ms', source: 'default' }),
     )
     const logged = `SELECT message->recordProcessingError->errorMessage FROM ksql_processing_log
       WHERE logger LIKE '%ANNALS%'`
     await expect
       .poll(() => queryRows(server, logged), poll)
       .toEqual([[expect.stringContaining('beyond the retention.ms of BRIEF_ANNALS')]])
-    for (const name of ['kept', 'brief', 'live'])
+    for (const name of ['kept', 'brief'])
       await executeSql(server, `DROP STREAM ${name}_annals DELETE TOPIC;`)
   })
 

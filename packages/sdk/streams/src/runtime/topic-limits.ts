@@ -5,7 +5,7 @@
  * cannot be read, are inferred from rejections.
  */
 import type { Clock } from '@naru/base'
-import { type Client, NaruError } from '@naru/client'
+import { type Client, NaruError, type TopicConfigEntry } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { type CompressionType, encodeBatch } from '@naru/records'
 import type { ProposedRecord } from '../processor/ports.ts'
@@ -91,6 +91,7 @@ export class TopicLimits {
       const configs = await client.admin.describeTopicConfigs(topic).catch(() => undefined)
       if (configs === undefined) return
       const values = new Map(configs.map(({ name, value }) => [name, value]))
+      if (hasBuiltInRetention(configs)) values.delete('retention.ms')
       this.#topics.set(topic, limitsOf(values, this.#clock.now()))
     }
     await Promise.all([...topics].map(load))
@@ -173,6 +174,12 @@ export class TopicLimits {
     }
     return encodeBatch([record], { compression: this.#compression }).length
   }
+}
+
+/** Naru keeps old records for as long as new ones, unless someone has set the retention. */
+function hasBuiltInRetention(configs: readonly TopicConfigEntry[]): boolean {
+  const isNaru = configs.some(({ name }) => name === 'naru.flush')
+  return isNaru && configs.some((it) => it.name === 'retention.ms' && it.source === 'default')
 }
 
 function limitsOf(configs: ReadonlyMap<string, string | null>, now: number): Limits {
