@@ -26,6 +26,18 @@ it("copies overrides and inherited retention, but not the source cluster's own s
   })
 })
 
+it('leaves the built-in retention unset if both topics have it', () => {
+  const week = { 'retention.ms': '604800000' }
+  const source = entries('default', week)
+  expect(configChanges(source, [], toNaru)).toStrictEqual({})
+  expect(configChanges(source, entries('default', week), toNaru)).toStrictEqual({})
+  expect(configChanges(source, entries('topic', week), toNaru)).toStrictEqual({})
+  const shorter = entries('broker', { 'retention.ms': '1' })
+  expect(configChanges(source, shorter, toNaru)).toStrictEqual(week)
+  expect(configChanges(entries('broker', week), [], toNaru)).toStrictEqual(week)
+  expect(configChanges(source, [], { ...toNaru, isNaruTarget: false })).toStrictEqual(week)
+})
+
 it('copies an inherited compaction deadline only if the target would have another one', () => {
   const deadline = { 'max.compaction.lag.ms': '86400000' }
   const source = entries('broker', deadline)

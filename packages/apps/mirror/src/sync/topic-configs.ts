@@ -86,7 +86,8 @@ export function configChanges(
     if (value === null) continue
     const isSet =
       level === 'topic' ||
-      essentialConfigs.has(name) ||
+      (essentialConfigs.has(name) &&
+        !isBuiltInRetention({ name, value, source: level }, target, policy)) ||
       (behavioralConfigs.has(name) && value !== inheritedValue(target, name))
     // Older Kafka versions allow values, such as tiny segments, that newer ones reject.
     if (isSet && isCopied(name, policy)) desired[name] = validateTopicConfig(name, value).value
@@ -127,6 +128,21 @@ function inheritedValue(target: readonly TopicConfigEntry[], name: string) {
   const entry = target.find((config) => config.name === name)
   if (entry === undefined) return topicConfigKey(name)?.default
   return entry.source === 'topic' ? undefined : entry.value
+}
+
+/**
+ * Whether a source's entry is a retention that nobody has set, and that the target has built in.
+ * As an override, it would delete old records that have just arrived, although the source keeps
+ * them. A topic that is yet to be created has no entries.
+ */
+function isBuiltInRetention(
+  { name, value, source }: TopicConfigEntry,
+  target: readonly TopicConfigEntry[],
+  { isNaruTarget }: ConfigPolicy,
+): boolean {
+  if (name !== 'retention.ms' || source !== 'default' || !isNaruTarget) return false
+  const isInherited = target.every((entry) => entry.name !== name || entry.source === 'default')
+  return isInherited && value === topicConfigKey(name)?.default
 }
 
 /** Replaces {@link legacyTimestampLimit} by those of its successors that are not set. */

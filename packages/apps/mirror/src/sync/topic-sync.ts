@@ -137,11 +137,25 @@ class TopicSync {
     const created = this.#succeeded(requests, await this.#target.create(requests))
     const views = await this.#target.describe(created.map(({ name }) => name))
     const described = zip(created, views).map(([plan, view]) => ({ ...plan, view }))
+    await this.#correctConfigs(created)
+    const ready = described.filter(({ topic }) => !this.errors.has(topic))
     await this.#save(
-      this.#map(described, ({ view, ...plan }) => [
+      this.#map(ready, ({ view, ...plan }) => [
         { ...plan, link: { ...plan.link, targetTopicId: required(view).topicId } },
       ]),
     )
+  }
+
+  /** A new topic reveals the target's defaults, which must not delete the first records copied. */
+  async #correctConfigs(created: readonly Plan[]): Promise<void> {
+    if (created.length === 0 || this.#policy.mode === 'rollback') return
+    const configs = await this.#target.configs(created.map(({ link }) => link.targetTopic))
+    const described = zip(created, configs).map(([plan, current]) => ({ ...plan, current }))
+    const requests = this.#map(described, ({ topic, link, original, current }) => {
+      const changes = configChanges(required(original.configs), required(current), this.#policy)
+      return Object.keys(changes).length > 0 ? [{ topic, name: link.targetTopic, changes }] : []
+    })
+    this.#succeeded(requests, await this.#target.alterConfigs(requests))
   }
 
   /** Returns the plans whose links have to be saved. */
