@@ -73,6 +73,17 @@ tests:
           - { labels: '{alertname="NaruDiskNotWritable"}', value: 2 }
           - { labels: '{alertname="NaruPeerUnreachable"}', value: 1 }
 
+  - name: producers that are paced most of the time fire
+    interval: 1m
+    input_series:
+      - { series: 'naru_produce_paced_seconds_total{job="a",instance="1"}', values: 0+50x20 }
+      - { series: 'naru_produce_paced_seconds_total{job="a",instance="2"}', values: 0+10x20 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="NaruProducersPaced"}', value: 1 }
+
   - name: a wrong clock and a lack of a majority fire, and a brief jump does not
     interval: 30s
     input_series:

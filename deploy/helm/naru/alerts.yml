@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: 'Under-replicated partitions: {{ $value }}{{ range printf "naru_broker_demotion{job=%q}" $labels.job | query }}; broker {{ .Labels.node_id }} is demoted ({{ .Labels.reason }}){{ end }}'
 
+      - alert: NaruProducersPaced
+        expr: rate(naru_produce_paced_seconds_total[5m]) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} slows producers down to the speed of replication; see naru cluster health'
+
       - alert: NaruUncleanElection
         # increase() misses an election before the first scrape, as after a restart of the cluster.
         # The other terms find a counter above 0 in a new process or a new series.

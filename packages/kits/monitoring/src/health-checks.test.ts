@@ -242,6 +242,14 @@ it('names a hold before its consequences, also if the state of the store is unkn
   })
 })
 
+it('warns of producers that wait for a catch-up', () => {
+  const checks = healthChecks({
+    ...healthy,
+    cluster: { ...healthy.cluster, pacingWarnings: ['a'] },
+  })
+  expect(checks.at(-1)).toMatchObject({ check: 'paced-producers', status: 'warning', detail: 'a' })
+})
+
 it('names one queue that holds back retention in the summary, and all in the check', () => {
   const cluster = { ...healthy.cluster, retentionWarnings: ['queue a', 'queue b', 'queue c'] }
   const checks = healthChecks({ ...healthy, cluster })

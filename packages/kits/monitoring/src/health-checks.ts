@@ -22,6 +22,7 @@ export interface HealthCheck {
     | 'replication-factor'
     | 'tiered-storage'
     | 'queue-retention'
+    | 'paced-producers'
   /**
    * `unknown` means that the check could not be evaluated, which is not a failure. A `warning`
    * needs attention, but leaves the cluster healthy.
@@ -67,7 +68,14 @@ export function healthChecks(state: ClusterState): HealthCheck[] {
   // A restored cluster is held until it has taken its object store over, and replicates nothing
   // meanwhile. The storage check reports that cause, so it precedes the checks that fail from it.
   const ordered = state.cluster.isHeld ? [...storage, ...known] : [...known, ...storage]
-  return [quorum, ...ordered, ...singleReplicaChecks(state), ...retentionChecks(state.cluster)]
+  const { retentionWarnings, pacingWarnings } = state.cluster
+  return [
+    quorum,
+    ...ordered,
+    ...singleReplicaChecks(state),
+    ...warningChecks('queue-retention', retentionWarnings),
+    ...warningChecks('paced-producers', pacingWarnings),
+  ]
 }
 
 /**
@@ -87,15 +95,18 @@ function singleReplicaChecks({ cluster, topics }: ClusterState): HealthCheck[] {
 }
 
 /**
- * Reports the queues whose unfinished jobs keep records beyond their topic's retention. This is
- * only a warning, or one job that is delayed for a month would block every rolling restart.
+ * Reports the brokers' warnings. These must not fail the check: one job that is delayed for a
+ * month, for example, would block every rolling restart.
  */
-function retentionChecks({ retentionWarnings = [] }: ClusterView): HealthCheck[] {
-  if (retentionWarnings.length === 0) return []
-  const [first, ...others] = retentionWarnings
+function warningChecks(
+  check: HealthCheck['check'],
+  warnings: readonly string[] = [],
+): HealthCheck[] {
+  if (warnings.length === 0) return []
+  const [first, ...others] = warnings
   const more = others.length > 0 ? ` (and ${pluralize(others.length, 'similar warning')})` : ''
-  const detail = retentionWarnings.join('; ')
-  return [{ check: 'queue-retention', status: 'warning', detail, summary: `${first}${more}` }]
+  const detail = warnings.join('; ')
+  return [{ check, status: 'warning', detail, summary: `${first}${more}` }]
 }
 
 function storageChecks({ cluster, storage }: ClusterState): HealthCheck[] {

@@ -11,7 +11,7 @@ export type {
 export type { DescribedLogDir } from './cluster/log-dirs.ts'
 export { describeLogDirs } from './cluster/log-dirs.ts'
 export { serveRestartProblems } from './cluster/restart-problems.ts'
-export { type Measurements, serveRetentionWarnings, serveSymptoms } from './cluster/symptoms.ts'
+export { type Measurements, serveSymptoms, serveWarnings } from './cluster/symptoms.ts'
 export { BrokerConfigs } from './configs/broker-configs.ts'
 export type { ResourceConfig } from './configs/described-configs.ts'
 export { describeTopicConfigs, visibleValue } from './configs/described-configs.ts'

@@ -5,8 +5,8 @@ import {
   BrokerHealth,
   PartitionChangeTracker,
   serveRestartProblems,
-  serveRetentionWarnings,
   serveSymptoms,
+  serveWarnings,
 } from '@naru/admin'
 import type { Address } from '@naru/base'
 import { agreedClock, RateLimitedAuditLog } from '@naru/base'
@@ -100,7 +100,7 @@ export function createBroker(machine: BrokerOptions): Promise<Broker> {
       options.security.secrets &&
       serveRestartProblems(nodeId, operations, options.security.secrets),
     symptomsOf: serveSymptoms(operations, () => health.symptoms),
-    retentionWarningsOf: serveRetentionWarnings(operations, () => health.retentionWarnings),
+    warningsOf: serveWarnings(operations, (kind) => health.warnings(kind)),
   })
   const metrics = new BrokerMetrics({
     nodeId,
@@ -251,6 +251,7 @@ async function startBroker(
     ...services,
     coordinators: { group, transaction, share },
     security: options.security,
+    admission,
     storageProblems: () => services.storageAdmin.problems(),
   })
   options.testHooks?.onJoined?.({ health, partitionAdmin: services.partitionAdmin })

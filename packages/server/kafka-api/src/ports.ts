@@ -50,10 +50,7 @@ export interface Ports {
   readonly partitions: Partitions
   readonly cluster: ClusterAdmin
   readonly partitionAdmin: Pick<PartitionAdmin, 'elect' | 'reassign' | 'reassignments'>
-  readonly health?: Pick<
-    BrokerHealth,
-    'clusterSymptoms' | 'clusterRetentionWarnings' | 'damagedLogs'
-  >
+  readonly health?: Pick<BrokerHealth, 'clusterSymptoms' | 'clusterWarnings' | 'damagedLogs'>
   readonly storageAdmin?: { readonly isInUse: boolean }
   readonly topics: Topics
   readonly topicConfigs: TopicConfigs

@@ -152,6 +152,7 @@ describe('while a follower catches up', () => {
     const leader = new Leader(6_000)
     const producer = leader.produce(100_000, behind)
     await leader.copy(speed, 20_000)
+    expect(leader.admission.awaitedCatchUps).toEqual(expected < 6_000 ? [3] : [])
     expect(Math.abs(producer.bytes / 20_000 / expected - 1)).toBeLessThan(0.15)
   })
 

@@ -14,7 +14,7 @@
  * Invariant: the batches of a partition are admitted in arrival order.
  */
 import type { Clock, Timer } from '@naru/base'
-import { kafkaErrors, type Result, type TopicId } from '@naru/model'
+import { kafkaErrors, type NodeId, type Result, type TopicId } from '@naru/model'
 import {
   type FollowerLink,
   FollowerLinks,
@@ -62,6 +62,11 @@ export class AppendAdmission {
   /** The total time during which at least one batch was waiting. */
   get pacedMs(): number {
     return this.#pacedMs
+  }
+
+  /** The followers whose catch-ups have slowed producers down in the last 5 s. */
+  get awaitedCatchUps(): NodeId[] {
+    return this.links.awaitedCatchUps(this.#clock.monotonic() - 5_000)
   }
 
   /**
@@ -119,8 +124,9 @@ export class AppendAdmission {
     this.#contended.add(partition)
     const catchUps = partition.pacingCatchUps(nowMs)
     for (const catchUp of catchUps) this.#contended.add(catchUp)
-    if (catchUps.some((catchUp) => !catchUp.allows(bytes))) return
-    for (const link of partition.pacingLinks(nowMs)) this.#contended.add(link)
+    const exhausted = catchUps.find((catchUp) => !catchUp.allows(bytes))
+    if (exhausted !== undefined) exhausted.lastWaitMs = nowMs
+    else for (const link of partition.pacingLinks(nowMs)) this.#contended.add(link)
   }
 
   /** Must precede each change of `#waiters`. */

@@ -12,6 +12,7 @@ const usesTieredStorageTag = 10_001
 const symptomsTag = 10_002
 const isHeldTag = 10_003
 const retentionWarningsTag = 10_004
+const pacingWarningsTag = 10_005
 
 /** Why leaderships were moved away from a running broker, or from one of its log directories. */
 const demotion = s.struct({ reason: s.string, directory: s.string })
@@ -57,5 +58,7 @@ export const describeClusterApi = defineApi({
     isHeld: s.tagged(isHeldTag, 2, s.boolean, false),
     /** With `includeSymptoms`: the queues that keep topics beyond their retention. */
     retentionWarnings: s.tagged(retentionWarningsTag, 2, s.array(s.string), []),
+    /** With `includeSymptoms`: the leaders whose producers wait for a follower to catch up. */
+    pacingWarnings: s.tagged(pacingWarningsTag, 2, s.array(s.string), []),
   }),
 })

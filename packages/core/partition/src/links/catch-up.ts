@@ -12,6 +12,8 @@
 const creditPerCopiedByte = 2 / 3
 
 export class CatchUp {
+  /** When a batch last had to wait for credit. */
+  lastWaitMs = Number.NEGATIVE_INFINITY
   readonly #burstBytes: number
   readonly #memoryMs: number
   #creditBytes: number

@@ -43,6 +43,11 @@ export class FollowerLinks {
     return this.#links.getOrInsertComputed(nodeId, () => new FollowerLink(this.#targetDelayMs))
   }
 
+  /** The followers for whose catch-ups a batch has waited since `sinceMs`. */
+  awaitedCatchUps(sinceMs: number): NodeId[] {
+    return [...this.#links.keys()].filter((id) => this.to(id).catchUp.lastWaitMs >= sinceMs)
+  }
+
   /** Called when records are sent to a follower that is catching up. */
   onCopied(nodeId: NodeId, bytes: number, nowMs: number): void {
     const { catchUp } = this.to(nodeId)

@@ -90,7 +90,7 @@ export class ClusterAdmin {
     })
     brokers.sort((a, b) => a.nodeId - b.nodeId)
     const { clusterId, controllerId, dedicatedControllerId, usesTieredStorage, symptoms } = response
-    const { retentionWarnings } = response
+    const { retentionWarnings, pacingWarnings } = response
     const controller = dedicatedControllerId < 0 ? controllerId : dedicatedControllerId
     return {
       clusterId,
@@ -100,6 +100,7 @@ export class ClusterAdmin {
       ...(response.isHeld && { isHeld: true }),
       ...(symptoms.length > 0 && { symptoms }),
       ...(retentionWarnings.length > 0 && { retentionWarnings }),
+      ...(pacingWarnings.length > 0 && { pacingWarnings }),
     }
   }
 

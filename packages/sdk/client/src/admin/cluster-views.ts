@@ -49,6 +49,11 @@ export interface ClusterView {
    * broker. Absent if there are none, or without the option `symptoms`.
    */
   readonly retentionWarnings?: readonly string[]
+  /**
+   * Describes the brokers that slow producers down so that a follower can catch up. Absent if there
+   * are none, or without the option `symptoms`.
+   */
+  readonly pacingWarnings?: readonly string[]
 }
 
 /** The progress of a voter or an observer, as the quorum leader knows it. */

@@ -23,6 +23,7 @@ import {
   type Coordinators,
   describeFailedCoordinators,
   describeSymptoms,
+  type WarningKind,
   type Measurements,
 } from './symptoms.ts'
 
@@ -63,8 +64,8 @@ interface BrokerHealthOptions {
   readonly restartProblems?: ((nodeId: number) => Promise<readonly string[]>) | undefined
   /** Asks a broker for its `symptoms`. */
   readonly symptomsOf?: (nodeId: number) => Promise<readonly string[]>
-  /** Asks a broker for its `retentionWarnings`. */
-  readonly retentionWarningsOf?: (nodeId: number) => Promise<readonly string[]>
+  /** Asks a broker for its `warnings`. */
+  readonly warningsOf?: (nodeId: number, kind: WarningKind) => Promise<readonly string[]>
 }
 
 interface ClusterAccess {
@@ -76,6 +77,7 @@ interface ClusterAccess {
   readonly coordinators?: Coordinators
   readonly security?: { symptoms(): readonly string[] }
   readonly queueRetention?: { readonly warnings: readonly string[] }
+  readonly admission?: { readonly awaitedCatchUps: readonly number[] }
   readonly repairs?: Pick<ReplicaRepairs, 'damaged'>
   readonly partitions?: Pick<Partitions, 'unidentifiedLogs'>
   /** Describes the failures of tiered storage in the whole cluster. */
@@ -93,7 +95,7 @@ export class BrokerHealth {
   readonly #isBroker: boolean
   readonly #restartProblems: BrokerHealthOptions['restartProblems']
   readonly #symptomsOf: BrokerHealthOptions['symptomsOf']
-  readonly #retentionWarningsOf: BrokerHealthOptions['retentionWarningsOf']
+  readonly #warningsOf: BrokerHealthOptions['warningsOf']
   #recovery: (RecoveryProgress & { readonly sinceMs: number }) | undefined
   #access: ClusterAccess | undefined
   #hasCaughtUp = false
@@ -105,10 +107,10 @@ export class BrokerHealth {
     isBroker = true,
     restartProblems,
     symptomsOf,
-    retentionWarningsOf,
+    warningsOf,
   }: BrokerHealthOptions) {
     this.#symptomsOf = symptomsOf
-    this.#retentionWarningsOf = retentionWarningsOf
+    this.#warningsOf = warningsOf
     this.#restartProblems = restartProblems
     this.#isBroker = isBroker
     this.#nodeId = nodeId
@@ -282,14 +284,24 @@ export class BrokerHealth {
     return [isolation, ...symptoms]
   }
 
-  /** Names the queues that keep partitions of this broker beyond their retention. */
-  get retentionWarnings(): readonly string[] {
-    return this.#access?.queueRetention?.warnings ?? []
+  /**
+   * Names the queues that keep partitions of this broker beyond their retention, or the followers
+   * for which its producers are paced.
+   */
+  warnings(kind: WarningKind): readonly string[] {
+    const { queueRetention, admission } = this.#access ?? {}
+    if (kind === 'retention') return queueRetention?.warnings ?? []
+    return (admission?.awaitedCatchUps ?? []).map(
+      (id) => `broker ${this.#nodeId} slows producers down until broker ${id} has caught up`,
+    )
   }
 
-  /** The distinct `retentionWarnings` of all unfenced brokers that respond. */
-  async clusterRetentionWarnings(): Promise<string[]> {
-    return [...new Set(await this.#askBrokers(this.#retentionWarningsOf))].sort()
+  /** The distinct `warnings` of all unfenced brokers that respond. */
+  async clusterWarnings(kind: WarningKind): Promise<string[]> {
+    const warnings = await this.#askBrokers(
+      async (id) => (await this.#warningsOf?.(id, kind)) ?? [],
+    )
+    return [...new Set(warnings)].sort()
   }
 
   async #askBrokers(ask: BrokerHealthOptions['symptomsOf']): Promise<string[]> {

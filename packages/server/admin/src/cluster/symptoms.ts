@@ -34,12 +34,20 @@ const symptoms = defineOperation({
   timeoutMs: 1_000,
 })
 
-const retentionWarnings = defineOperation({
-  name: 'retentionWarnings',
-  request: struct({}),
-  response: struct({ warnings: array(string) }),
-  timeoutMs: 1_000,
-})
+/** Conditions that are worth knowing, and leave the cluster healthy. */
+export type WarningKind = 'retention' | 'pacing'
+
+const warningsOperation = (kind: WarningKind) =>
+  defineOperation({
+    name: `${kind}Warnings`,
+    request: struct({}),
+    response: struct({ warnings: array(string) }),
+    timeoutMs: 1_000,
+  })
+const warningOperations = {
+  retention: warningsOperation('retention'),
+  pacing: warningsOperation('pacing'),
+}
 
 /** Describes the measured faults that no demotion of the broker or of a peer accounts for. */
 export function describeSymptoms(
@@ -98,11 +106,13 @@ export function serveSymptoms(
   return async (nodeId) => (await operations.call(nodeId, symptoms, {}))?.symptoms ?? []
 }
 
-/** Like {@link serveSymptoms}, for the queues that keep topics beyond their retention. */
-export function serveRetentionWarnings(
+/** Like {@link serveSymptoms}, for warnings. */
+export function serveWarnings(
   operations: BrokerOperations,
-  local: () => readonly string[],
-): (nodeId: NodeId) => Promise<readonly string[]> {
-  operations.register(retentionWarnings, async () => ({ warnings: [...local()] }))
-  return async (nodeId) => (await operations.call(nodeId, retentionWarnings, {}))?.warnings ?? []
+  local: (kind: WarningKind) => readonly string[],
+): (nodeId: NodeId, kind: WarningKind) => Promise<readonly string[]> {
+  for (const kind of ['retention', 'pacing'] as const)
+    operations.register(warningOperations[kind], async () => ({ warnings: [...local(kind)] }))
+  return async (nodeId, kind) =>
+    (await operations.call(nodeId, warningOperations[kind], {}))?.warnings ?? []
 }

@@ -329,7 +329,7 @@ describe('DescribeCluster', () => {
         access: { allows: () => isAllowed } as unknown as Ports['access'],
         health: {
           clusterSymptoms: async () => ['sick'],
-          clusterRetentionWarnings: async () => ['sick'],
+          clusterWarnings: async () => ['sick'],
           damagedLogs: () => [],
         },
       }
@@ -343,6 +343,7 @@ describe('DescribeCluster', () => {
         brokers: [{ demotions: [{ reason: 'disk-full', directory }] }],
         symptoms,
         retentionWarnings: symptoms,
+        pacingWarnings: symptoms,
       })
     },
   )

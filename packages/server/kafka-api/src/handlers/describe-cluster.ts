@@ -24,9 +24,13 @@ export function describeCluster({
     if (request.endpointType !== brokersType) return errorResponse(request.endpointType)
     // This API needs no permission, whereas the paths of directories do in DescribeLogDirs.
     const mayDescribe = access?.allows(context, onCluster('DESCRIBE')) !== false
-    const [symptoms = [], retentionWarnings = []] =
+    const [symptoms = [], retentionWarnings = [], pacingWarnings = []] =
       request.includeSymptoms && mayDescribe
-        ? await Promise.all([health?.clusterSymptoms(), health?.clusterRetentionWarnings()])
+        ? await Promise.all([
+            health?.clusterSymptoms(),
+            health?.clusterWarnings('retention'),
+            health?.clusterWarnings('pacing'),
+          ])
         : []
     const addresses = request.includeFencedBrokers
       ? brokerAddresses(image, listener, { withFenced: true })
@@ -54,6 +58,7 @@ export function describeCluster({
       usesTieredStorage: storageAdmin?.isInUse ?? false,
       symptoms,
       retentionWarnings,
+      pacingWarnings,
       isHeld: isHeld(image),
       brokers,
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
@@ -80,6 +85,7 @@ function errorResponse(
     usesTieredStorage: false,
     symptoms: [],
     retentionWarnings: [],
+    pacingWarnings: [],
     isHeld: false,
     brokers: [],
     clusterAuthorizedOperations: authorizedOperationsOmitted,
