@@ -38,6 +38,21 @@ it('reports replicas in failed local and remote log directories as offline', () 
   })
 })
 
+it('reports a local replica without a log as online, unless the log cannot be created', () => {
+  const viewWithoutLog = (isUnidentified: boolean) =>
+    replicaView('orders', cluster.partition, {
+      nodeId: 1,
+      metadata: { image: cluster.image } as Ports['metadata'],
+      partitions: { get: () => undefined, isUnidentified: () => isUnidentified } as never,
+      listener: 'PLAINTEXT',
+    })
+  expect(viewWithoutLog(false)).toEqual({ errorCode: 0, leaderId: 1, offlineReplicas: [] })
+  expect(viewWithoutLog(true)).toEqual({ errorCode: 5, leaderId: -1, offlineReplicas: [1] })
+  const directories = [directoryOfBroker(1)]
+  cluster.runOrThrow({ type: 'reportOfflineDirectories', ...cluster.key(1), directories })
+  expect(viewWithoutLog(false)).toEqual({ errorCode: 0, leaderId: 2, offlineReplicas: [1] })
+})
+
 it('reports LEADER_NOT_AVAILABLE for a leaderless partition', () => {
   cluster.fence(1, 2, 3)
   expect(view({ isLocalOnline: false })).toMatchObject({ errorCode: 5, leaderId: -1 })

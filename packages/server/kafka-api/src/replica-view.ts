@@ -26,13 +26,20 @@ export function replicaView(topic: string, partition: PartitionImage, context: R
   return replicaViewIn(cluster, partition, isLocalOnline(topic, partition, context))
 }
 
-/** Whether this broker has a replica of the partition, in a working log directory. */
+/**
+ * Whether this broker is a replica of the partition, and knows of no failure of it. A log that is
+ * still being created counts as online, because `NewPartitionGate` holds the requests for it.
+ */
 export function isLocalOnline(
   topic: string,
-  { partition }: PartitionImage,
-  { partitions }: Pick<Ports, 'partitions'>,
+  partition: PartitionImage,
+  { nodeId, metadata, partitions }: Pick<Ports, 'nodeId' | 'metadata' | 'partitions'>,
 ): boolean {
-  return partitions.get(topic, partition)?.isOnline ?? false
+  const replica = partitions.get(topic, partition.partition)
+  if (replica !== undefined) return replica.isOnline
+  const broker = metadata.image.brokers.get(nodeId)
+  if (broker === undefined || !isDirectoryOnline(broker, partition)) return false
+  return !partitions.isUnidentified(topic, partition)
 }
 
 /** {@link replicaView} as a pure function. */

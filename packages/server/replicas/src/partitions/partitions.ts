@@ -11,7 +11,7 @@
 import { SerialQueue } from '@naru/async'
 import { TimeSlicer } from '@naru/base'
 import type { LogDirectory } from '@naru/log'
-import type { MetadataRecord } from '@naru/metadata'
+import type { MetadataRecord, PartitionImage } from '@naru/metadata'
 import {
   kafkaErrors,
   type Result,
@@ -77,6 +77,11 @@ export class Partitions {
   /** See {@link ReplicaSet.unidentifiedLogs}. */
   unidentifiedLogs(): string[] {
     return this.#replicas.unidentifiedLogs()
+  }
+
+  /** Whether the partition's log is among {@link unidentifiedLogs}. */
+  isUnidentified(topic: string, partition: PartitionImage): boolean {
+    return this.#replicas.isUnidentified(topic, partition)
   }
 
   /** See {@link ReplicaSet.missingReplicas}. */

@@ -132,6 +132,10 @@ export class ReplicaSet {
     return [...this.#unidentified.keys()]
   }
 
+  isUnidentified(topic: string, { topicId, partition }: PartitionImage): boolean {
+    return this.#unidentified.get(topicPartitionKey(topic, partition))?.topicId === topicId
+  }
+
   /** Assigned replicas that were lost or never created. Empty once they have been reported. */
   *missingReplicas(): Generator<MissingReplica> {
     const { image, nodeId, directories } = this.#options
