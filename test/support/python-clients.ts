@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { run } from './run.ts'
 import { root } from './sources.ts'
 
-const requirements = ['confluent-kafka==2.16.2', 'aiokafka==0.15.0']
+const requirements = ['confluent-kafka==2.17.0', 'aiokafka==0.15.0']
 const environment = join(
   root,
   'node_modules',
