@@ -78,7 +78,7 @@ export const failoverErrors: Readonly<Record<keyof typeof apis, FailoverErrors>>
   offsetCommit: { errors: coordinator },
   offsetFetch: {
     errors: ['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS'],
-    note: 'Unlike in Kafka, versions 2 to 7 repeat the error for each requested partition. Otherwise aiokafka 0.14 would reset its position.',
+    note: 'Waits up to 5 s for the coordinator, and then returns `COORDINATOR_LOAD_IN_PROGRESS`. A request for given partitions of one group never gets `NOT_COORDINATOR`: it is forwarded, or loses its connection if that fails. Unlike in Kafka, versions 2 to 7 repeat the error for each requested partition. Otherwise aiokafka 0.14 would reset its position.',
   },
   offsetDelete: { errors: coordinator },
   describeGroups: { errors: coordinator },

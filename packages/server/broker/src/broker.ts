@@ -337,6 +337,7 @@ function metadataHooks(
       components.watches?.onMetadataRecords(records)
       components.dynamicConfig?.refresh()
       components.logDirs?.onMetadataChanged()
+      components.offsetFetcher?.onMetadataChanged()
       components.markers?.onMetadataChanged()
       components.transactionVerifier?.onMetadataChanged()
       components.shareChannel?.onMetadataChanged()

@@ -4,6 +4,7 @@ import type {
   CoordinatorHostOptions,
   GroupCoordinators,
   MarkerChannel,
+  OffsetFetcher,
   PartitionVerifier,
   ProducerIds,
   TransactionCoordinators,
@@ -49,6 +50,7 @@ export interface BrokerComponents extends Partial<TransactionComponents>, Partia
   partitions?: Partitions
   replication?: Replication
   groups?: GroupCoordinators
+  offsetFetcher?: OffsetFetcher
   dynamicConfig?: DynamicConfig
   logDirs?: LogDirAdmin
   watches?: MetadataWatches

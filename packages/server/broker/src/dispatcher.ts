@@ -4,13 +4,7 @@ import { fetchHighWatermarks } from '@naru/metrics'
 import { replicaSelectors } from '@naru/model'
 import { Dispatcher, type RequestGate } from '@naru/network'
 import { systemCryptography } from '@naru/platform'
-import {
-  FetchSessions,
-  FetchSlicers,
-  fetchRestoredEnds,
-  leaderSelector,
-  rackAwareSelector,
-} from '@naru/replicas'
+import { FetchSessions, FetchSlicers, leaderSelector, rackAwareSelector } from '@naru/replicas'
 import type { BrokerContext } from './context.ts'
 import { memoryBoundsOf } from './memory.ts'
 import type { Services } from './services.ts'
@@ -43,7 +37,6 @@ export function createDispatcher(
       : leaderSelector,
     highWatermarks: (partitions) =>
       fetchHighWatermarks(options.operations, metadata.image, partitions),
-    restoredEnds: (partitions) => fetchRestoredEnds(options.operations, metadata.image, partitions),
     moves: services.logDirs.moves,
     scramUsers: new ScramUserAdmin(metadata, systemCryptography),
     executor: new BatchExecutor(clock),

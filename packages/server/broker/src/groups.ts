@@ -1,9 +1,9 @@
 import { GroupConfigs } from '@naru/admin'
 import type { MetadataRuntime } from '@naru/consensus'
-import { CoordinatorTopic, GroupCoordinators } from '@naru/coordinators'
+import { CoordinatorTopic, GroupCoordinators, OffsetFetcher } from '@naru/coordinators'
 import type { GroupSettings } from '@naru/group-coordinator'
 import { offsetsTopic } from '@naru/model'
-import type { Partitions } from '@naru/replicas'
+import { fetchRestoredEnds, type Partitions } from '@naru/replicas'
 import type { CoordinatorHosting } from './components.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { BrokerContext } from './context.ts'
@@ -11,10 +11,11 @@ import type { BrokerContext } from './context.ts'
 export interface GroupComponents {
   readonly groupConfigs: GroupConfigs
   readonly groups: GroupCoordinators
+  readonly offsetFetcher: OffsetFetcher
 }
 
 export function createGroups(
-  { config, clock, clusterTime, random, logger }: BrokerContext,
+  { config, clock, clusterTime, random, logger, operations }: BrokerContext,
   {
     metadata,
     partitions,
@@ -57,7 +58,15 @@ export function createGroups(
     random,
     logger: logger.child('groups'),
   })
-  return { groupConfigs, groups }
+  const offsetFetcher = new OffsetFetcher({
+    nodeId: config.nodeId,
+    metadata,
+    operations,
+    groups,
+    restoredEnds: (earlier) => fetchRestoredEnds(operations, metadata.image, earlier),
+    clock,
+  })
+  return { groupConfigs, groups, offsetFetcher }
 }
 
 function groupSettings(config: BrokerConfig, configs: GroupConfigs): GroupSettings {

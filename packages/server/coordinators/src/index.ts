@@ -6,6 +6,8 @@ export { ChecksumError } from './checkpoints/checkpoint-format.ts'
 export { LevelStateStore } from './checkpoints/level-state-store.ts'
 export type { StateStore } from './checkpoints/state-store.ts'
 export { GroupCoordinators } from './groups/group-coordinators.ts'
+export { OffsetFetcher } from './groups/offset-fetcher.ts'
+export type { FetchedOffset, OffsetQuery } from './groups/offset-query.ts'
 export {
   CoordinatorHost,
   type CoordinatorHostOptions,

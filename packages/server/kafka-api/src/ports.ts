@@ -10,11 +10,15 @@ import type {
 } from '@naru/admin'
 import type { Clock, Logger, MemoryPool } from '@naru/base'
 import type { MetadataRuntime } from '@naru/consensus'
-import type { GroupCoordinators, ProducerIds, TransactionCoordinators } from '@naru/coordinators'
+import type {
+  GroupCoordinators,
+  OffsetFetcher,
+  ProducerIds,
+  TransactionCoordinators,
+} from '@naru/coordinators'
 import type { NodeId } from '@naru/model'
 import type { AccessControl, RequestContext } from '@naru/pipeline'
 import type {
-  EarlierPartition,
   FetchSessions,
   FetchSlicers,
   Partitions,
@@ -59,15 +63,9 @@ export interface Ports {
   readonly replicaSelector: ReplicaSelector
   readonly groups: Pick<
     GroupCoordinators,
-    | 'execute'
-    | 'list'
-    | 'commit'
-    | 'find'
-    | 'leaderEpochAt'
-    | 'newMemberId'
-    | 'partitionOf'
-    | 'runtimeOf'
+    'execute' | 'list' | 'commit' | 'find' | 'newMemberId' | 'partitionOf' | 'runtimeOf'
   >
+  readonly offsetFetcher: Pick<OffsetFetcher, 'forRequest'>
   readonly queueTopics: Pick<QueueTopics, 'add' | 'remove'>
   readonly queueRetention: Pick<QueueRetention, 'mayHaveQueues' | 'oldestJobBefore'>
   readonly shareState: ShareStateStore
@@ -75,10 +73,6 @@ export interface Ports {
   /** In order. Undefined for a partition whose leader does not respond. */
   readonly highWatermarks: (
     partitions: readonly SharePartitionId[],
-  ) => Promise<(bigint | undefined)[]>
-  /** Likewise, the offsets at which those earlier histories end. */
-  readonly restoredEnds: (
-    partitions: readonly EarlierPartition[],
   ) => Promise<(bigint | undefined)[]>
   readonly transactionVerifier: TransactionVerifier
   readonly producerIds: ProducerIds

@@ -120,6 +120,11 @@ export class GroupCoordinators {
     return this.#options.topic.findLeader(groupId)
   }
 
+  /** Like `find`, but from the local metadata alone. */
+  coordinatorOf(groupId: string): Result<NodeId> {
+    return groupId === '' ? kafkaErrors.INVALID_GROUP_ID : this.#options.topic.leaderOf(groupId)
+  }
+
   /**
    * Runs `command` on the group's coordinator. Returns NOT_COORDINATOR if that is another broker.
    */

@@ -1,10 +1,12 @@
 // Tests version-specific translation in the group handlers. Group semantics are tested in
 // group-coordinator.
+import { OffsetFetcher } from '@naru/coordinators'
 import { idOf, TestCluster } from '@naru/metadata/testing'
 import { kafkaErrors, zeroTopicId } from '@naru/model'
-import type { Handler, HandlerContext } from '@naru/network'
+import { closeConnection, type Handler, type HandlerContext } from '@naru/network'
+import type { Action } from '@naru/pipeline'
 import type { apis, RequestOf } from '@naru/protocol'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { BatchExecutor } from '../batch-executor.ts'
 import type { Ports } from '../ports.ts'
 import { LocalGroups } from '../testing/local-groups.ts'
@@ -21,24 +23,35 @@ import { syncGroup } from './sync-group.ts'
 type Apis = typeof apis
 
 const executor = new BatchExecutor({ monotonic: () => 0, setImmediate() {} })
-let ports: Pick<Ports, 'executor' | 'groups' | 'transactions' | 'metadata' | 'restoredEnds'>
+let ports: Pick<Ports, 'executor' | 'groups' | 'transactions' | 'metadata' | 'offsetFetcher'>
 let cluster: TestCluster
 let restoredEnd: bigint | undefined
 beforeEach(() => {
   cluster = new TestCluster(1)
   cluster.topic([1])
+  const groups = new LocalGroups(cluster)
+  const metadata = { image: cluster.image } as never
   ports = {
     executor,
-    groups: new LocalGroups(cluster),
+    groups,
     transactions: {} as never,
-    restoredEnds: async (partitions) => partitions.map(() => restoredEnd),
-    metadata: { image: cluster.image } as never,
+    offsetFetcher: new OffsetFetcher({
+      nodeId: 1,
+      groups,
+      metadata,
+      restoredEnds: async (partitions) => partitions.map(() => restoredEnd),
+      operations: { register() {} } as never,
+      clock: { monotonic: () => 0 } as never,
+    }),
+    metadata,
   }
 })
 
 async function send<Q, R>(handler: Handler<Q, R>, apiVersion: number, request: Q): Promise<R> {
   const context = { apiVersion, listener: 'PLAINTEXT', clientId: 'c', clientAddress: '127.0.0.1' }
-  return (await handler.handle(request, context as HandlerContext)) as R
+  // On a closing connection, no request waits for a coordinator.
+  const onClose: HandlerContext['onClose'] = (callback) => callback()
+  return (await handler.handle(request, { ...context, onClose } as HandlerContext)) as R
 }
 
 function join(version: number, fields: Partial<RequestOf<Apis['joinGroup']>> = {}) {
@@ -191,18 +204,61 @@ describe('during a failover', () => {
   })
 
   it.each([
-    ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_LOAD_IN_PROGRESS'],
-    ['COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'],
-    ['NOT_COORDINATOR', 'NOT_COORDINATOR'],
-  ] as const)('%s is %s for each partition of an OffsetFetch before v8', async (cause, name) => {
+    'COORDINATOR_LOAD_IN_PROGRESS',
+    'COORDINATOR_NOT_AVAILABLE',
+    'NOT_COORDINATOR',
+  ] as const)('%s is a load for each partition of an OffsetFetch before v8', async (cause) => {
     failWith(cause)
-    const errorCode = kafkaErrors[name].code
+    const errorCode = kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS.code
     const topics = [{ name: 't', partitionIndexes: [0] }]
     const request = { groupId: 'g', topics, requireStable: false, groups: [] }
     for (const version of [1, 3, 7]) {
       const response = await send(offsetFetch(ports), version, request)
       expect(response).toMatchObject({ errorCode, topics: [{ partitions: [{ errorCode }] }] })
     }
+  })
+})
+
+describe('OffsetFetch of a group that another broker coordinates', () => {
+  const { GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = kafkaErrors
+  const stored = { partition: 0, offset: 7n, leaderEpoch: -1, metadata: '', isUnstable: false }
+  const fetch = vi.fn<ReturnType<OffsetFetcher['forRequest']>>()
+  function fetchAs(version: number, names: string[], denials: Record<string, unknown> = {}) {
+    const topics = names.map((name) => ({ name, topicId: idOf(1), partitionIndexes: [0] }))
+    const groups = [{ groupId: 'g', memberId: null, memberEpoch: -1, topics }]
+    const access = {
+      check: (_: unknown, action: Action) => denials[action.resourceName ?? ''],
+    } as never
+    const handler = offsetFetch({ ...ports, access, offsetFetcher: { forRequest: () => fetch } })
+    return send(handler, version, { groupId: '', topics: null, requireStable: false, groups })
+  }
+  beforeEach(() => {
+    fetch.mockReset().mockResolvedValue([{ ...stored, topic: 'orders', topicId: idOf(1) }])
+  })
+
+  it('forwards only what the client may describe', async () => {
+    const denied = await fetchAs(9, ['orders'], { g: GROUP_AUTHORIZATION_FAILED })
+    expect(denied.groups).toMatchObject([
+      { errorCode: GROUP_AUTHORIZATION_FAILED.code, topics: [] },
+    ])
+    const partly = await fetchAs(9, ['secret', 'orders'], { secret: TOPIC_AUTHORIZATION_FAILED })
+    expect(partly.groups[0]?.topics.map(({ partitions }) => partitions[0])).toMatchObject([
+      { errorCode: TOPIC_AUTHORIZATION_FAILED.code, committedOffset: -1n },
+      { errorCode: 0, committedOffset: 7n },
+    ])
+    expect(fetch.mock.calls).toMatchObject([[{ topics: [{ name: 'orders' }] }]])
+  })
+
+  it('does not return the offset of another topic of the same name', async () => {
+    const fetched = async () => (await fetchAs(10, ['orders'])).groups[0]?.topics[0]?.partitions
+    expect(await fetched()).toMatchObject([{ committedOffset: 7n }])
+    fetch.mockResolvedValue([{ ...stored, topic: 'orders', topicId: idOf(2) }])
+    expect(await fetched()).toMatchObject([{ committedOffset: -1n }])
+  })
+
+  it('closes the connection if that broker does not respond', async () => {
+    fetch.mockResolvedValue(undefined)
+    expect(await fetchAs(9, ['orders'])).toBe(closeConnection)
   })
 })
 

@@ -1,80 +1,87 @@
-import { min } from '@naru/base'
-import type { CommittedOffset, GroupOffsets } from '@naru/group-coordinator'
+import type { FetchedOffset, OffsetFetcher } from '@naru/coordinators'
 import type { MetadataImage } from '@naru/metadata'
-import {
-  isError,
-  type KafkaError,
-  kafkaErrors,
-  type TopicPartition,
-  zeroTopicId,
-} from '@naru/model'
-import { defineHandler, type HandlerContext } from '@naru/network'
+import { isError, type KafkaError, kafkaErrors, type Result, zeroTopicId } from '@naru/model'
+import { closeConnection, defineHandler, type HandlerContext } from '@naru/network'
 import { onGroup, onTopic } from '@naru/pipeline'
 import { apis, type RequestOf, type ResponseOf } from '@naru/protocol'
 import type { Ports } from '../ports.ts'
 
-type RequestedGroup = RequestOf<typeof apis.offsetFetch>['groups'][number]
+type Request = RequestOf<typeof apis.offsetFetch>
+type RequestedGroup = Request['groups'][number]
 type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 type FetchedGroup = ResponseOf<typeof apis.offsetFetch>['groups'][number]
 type FetchedTopic = FetchedGroup['topics'][number]
 
-type FetchPorts = Pick<Ports, 'executor' | 'groups' | 'metadata' | 'access' | 'restoredEnds'>
+type FetchPorts = Pick<Ports, 'executor' | 'offsetFetcher' | 'metadata' | 'access'>
+
+interface Call {
+  readonly context: HandlerContext
+  readonly requireStable: boolean
+  readonly fetch: ReturnType<OffsetFetcher['forRequest']>
+}
 
 export function offsetFetch(ports: FetchPorts) {
   return defineHandler(apis.offsetFetch, async (request, context) => {
-    const success = { errorCode: kafkaErrors.NONE.code }
-    const fetchAll = (all: RequestedGroup[]) =>
-      ports.executor.query(all, (group) =>
-        fetchGroup(group, { context, requireStable: request.requireStable }, ports),
-      )
-    if (context.apiVersion < 8) {
-      const { groupId } = request
-      const topics = request.topics?.map((topic) => ({ ...topic, topicId: zeroTopicId })) ?? null
-      const requested = { groupId, memberId: null, memberEpoch: -1, topics }
-      const { errorCode, topics: fetched } = (await fetchAll([requested]))[0] as FetchedGroup
-      return { ...success, errorCode, topics: fetched, groups: [] }
-    }
-    const groups = await fetchAll(request.groups)
-    return { ...success, topics: [], groups }
+    const requested = context.apiVersion < 8 ? [onlyGroup(request)] : request.groups
+    const fetch = ports.offsetFetcher.forRequest({
+      mayForward: isFromConsumer(requested, context),
+      onClose: context.onClose,
+    })
+    const call = { context, requireStable: request.requireStable, fetch }
+    const groups = await ports.executor.query(requested, (group) => fetchGroup(group, call, ports))
+    // The client may reach a coordinator that this broker cannot. No error makes every client both
+    // look for the coordinator and repeat its request, but a closed connection does.
+    if (!groups.every((group) => group !== undefined)) return closeConnection
+    if (context.apiVersion >= 8) return { errorCode: kafkaErrors.NONE.code, topics: [], groups }
+    const { errorCode, topics } = groups[0] as FetchedGroup
+    return { errorCode, topics, groups: [] }
   })
 }
 
+function onlyGroup({ groupId, topics }: Request): RequestedGroup {
+  const withIds = topics?.map((topic) => ({ ...topic, topicId: zeroTopicId })) ?? null
+  return { groupId, memberId: null, memberEpoch: -1, topics: withIds }
+}
+
+/**
+ * A consumer asks for given partitions of one group, and learns of a new coordinator from its
+ * heartbeats and commits. Tools and the gRPC API need NOT_COORDINATOR for that.
+ */
+function isFromConsumer(groups: readonly RequestedGroup[], context: HandlerContext): boolean {
+  return groups.length === 1 && groups[0]?.topics !== null && !context.isForwarded
+}
+
+/** Undefined if the request could not be forwarded. */
 async function fetchGroup(
-  { groupId, memberId, memberEpoch: generationId, topics }: RequestedGroup,
-  { context, requireStable }: { context: HandlerContext; requireStable: boolean },
+  { topics, ...group }: RequestedGroup,
+  { context, requireStable, fetch }: Call,
   ports: FetchPorts,
-): Promise<FetchedGroup> {
-  const { groups, metadata, access } = ports
-  const member = memberId === null ? undefined : { memberId, generationId, groupInstanceId: null }
-  let unstable: readonly TopicPartition[] = []
-  const offsets =
-    access?.check(context, onGroup('DESCRIBE', groupId)) ??
-    (await groups.execute<GroupOffsets>(groupId, (coordinator, respond) => {
-      if (requireStable) unstable = coordinator.unstablePartitions(groupId)
-      coordinator.fetchOffsets(groupId, respond, member)
-    }))
+): Promise<FetchedGroup | undefined> {
+  const { metadata, access } = ports
+  const { groupId } = group
   const groupError = (error: KafkaError) => {
     const repeated = isRepeatedPerPartition(error, context.apiVersion) ? (topics ?? []) : []
     const errorTopics = repeated.map((topic) => errorTopic(topic, error))
     return { groupId, errorCode: error.code, topics: errorTopics }
   }
-  // Like Kafka, for clients that look for the coordinator again only after NOT_COORDINATOR.
-  if (isError(offsets, kafkaErrors.COORDINATOR_NOT_AVAILABLE))
-    return groupError(kafkaErrors.NOT_COORDINATOR)
+  const denial = access?.check(context, onGroup('DESCRIBE', groupId))
+  if (denial !== undefined) return groupError(denial)
+  const named = topics?.map((topic) => ({ topic, name: authorizedName(topic, context, ports) }))
+  const allowed = named?.flatMap(({ topic, name }) => (isError(name) ? [] : { ...topic, name }))
+  const offsets = await fetch({ ...group, requireStable, topics: allowed ?? null })
+  if (offsets === undefined) return undefined
   if (isError(offsets)) return groupError(offsets)
+  const byTopic = new Map<string, Map<number, FetchedOffset>>()
+  for (const offset of offsets)
+    byTopic.getOrInsertComputed(offset.topic, () => new Map()).set(offset.partition, offset)
   const fetched =
-    topics?.map((topic) => fetchedTopic(topic, offsets, context, ports)) ??
-    allTopics(offsets, metadata.image).filter(
+    named?.map(({ topic, name }) =>
+      isError(name) ? errorTopic(topic, name) : fetchedTopic({ ...topic, name }, byTopic.get(name)),
+    ) ??
+    allTopics(byTopic, metadata.image).filter(
       ({ name }) => access?.mayDescribe(context, name) ?? true,
     )
-  // A request for all offsets must not fail because one partition is offline.
-  if (!(await clampToRestoredEnds(fetched, { groupId, offsets }, ports)) && topics !== null)
-    return groupError(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
-  return {
-    groupId,
-    errorCode: kafkaErrors.NONE.code,
-    topics: withoutUnstable(fetched, unstable),
-  }
+  return { groupId, errorCode: kafkaErrors.NONE.code, topics: fetched }
 }
 
 /**
@@ -89,106 +96,40 @@ function isRepeatedPerPartition(error: KafkaError, apiVersion: number): boolean 
   return apiVersion < 2 || (apiVersion < 8 && error.retriable)
 }
 
-/**
- * Corrects offsets that were committed before a restore. If a group had committed 120 and the
- * partition was restored to 100, it gets 100, or it would skip the new records that reuse those
- * offsets. Resolves with false if one of the restored ends is unknown.
- */
-async function clampToRestoredEnds(
-  topics: FetchedTopic[],
-  { groupId, offsets }: { groupId: string; offsets: GroupOffsets },
-  { metadata: { image }, groups, restoredEnds }: FetchPorts,
-): Promise<boolean> {
-  const { history } = image
-  if (history === undefined) return true
-  const outdated = topics.flatMap(({ name: topic, partitions }) =>
-    partitions.flatMap((fetched, index) => {
-      const { partitionIndex: partition, committedOffset } = fetched
-      const committed = committedOffset > 0n ? offsets.get(topic)?.get(partition) : undefined
-      const isOutdated = committed && committed.commitTimestamp < history.id && isBare(committed)
-      const exists = image.topics.get(topic)?.partitions[partition] !== undefined
-      if (!isOutdated || !exists) return []
-      return { topic, partition, timestamp: committed.commitTimestamp, fetched, partitions, index }
-    }),
-  )
-  // Several restores may have followed a commit. Its record's leader epoch shows which came first.
-  const epochs = new Map<bigint, number>()
-  for (const timestamp of new Set(outdated.map((it) => it.timestamp))) {
-    const epoch = await groups.leaderEpochAt(groupId, timestamp)
-    if (isError(epoch)) return false
-    epochs.set(timestamp, epoch)
-  }
-  const ends = await restoredEnds(
-    outdated.map((it) => ({ ...it, leaderEpoch: epochs.get(it.timestamp) ?? -1 })),
-  )
-  for (const [position, { fetched, partitions, index }] of outdated.entries()) {
-    const end = ends[position] ?? fetched.committedOffset
-    partitions[index] = { ...fetched, committedOffset: min(fetched.committedOffset, end) }
-  }
-  return !ends.includes(undefined)
-}
-
-/**
- * Whether the broker must correct the offset. With a leader epoch, the client finds a truncation
- * itself (KIP-320). Metadata belongs to exactly the committed offset, and Streams and Connect use
- * it to detect a restore themselves.
- */
-function isBare({ leaderEpoch, metadata }: CommittedOffset): boolean {
-  return leaderEpoch < 0 && metadata === ''
-}
-
-/** Makes the consumer retry the partitions whose offsets a transaction may yet change (KIP-447). */
-function withoutUnstable(
-  topics: FetchedTopic[],
-  unstable: readonly TopicPartition[],
-): FetchedTopic[] {
-  if (unstable.length === 0) return topics
-  const names = new Set(unstable.map(({ topic, partition }) => `${topic}-${partition}`))
-  const errorCode = kafkaErrors.UNSTABLE_OFFSET_COMMIT.code
-  return topics.map((topic) => ({
-    ...topic,
-    partitions: topic.partitions.map((fetched) =>
-      fetched.errorCode === kafkaErrors.NONE.code &&
-      names.has(`${topic.name}-${fetched.partitionIndex}`)
-        ? { ...fetchedPartition(fetched.partitionIndex, undefined), errorCode }
-        : fetched,
-    ),
-  }))
+function authorizedName(
+  topic: RequestedTopic,
+  context: HandlerContext,
+  { metadata, access }: FetchPorts,
+): Result<string> {
+  const byId = context.apiVersion >= 10
+  const name = byId ? metadata.image.topicsById.get(topic.topicId)?.name : topic.name
+  if (name === undefined) return kafkaErrors.UNKNOWN_TOPIC_ID
+  return access?.check(context, onTopic('DESCRIBE', name)) ?? name
 }
 
 function fetchedTopic(
-  topic: RequestedTopic,
-  offsets: GroupOffsets,
-  context: HandlerContext,
-  { metadata, access }: FetchPorts,
+  { name, topicId, partitionIndexes }: RequestedTopic,
+  offsets: ReadonlyMap<number, FetchedOffset> | undefined,
 ): FetchedTopic {
-  const { topicId, partitionIndexes } = topic
-  const byId = context.apiVersion >= 10
-  const name = byId ? metadata.image.topicsById.get(topicId)?.name : topic.name
-  if (name === undefined) return errorTopic(topic, kafkaErrors.UNKNOWN_TOPIC_ID)
-  const denial = access?.check(context, onTopic('DESCRIBE', name))
-  if (denial !== undefined) return errorTopic(topic, denial)
-  const committed = offsets.get(name)
-  const partitions = partitionIndexes.map((index) =>
-    fetchedPartition(index, unlessOrphaned(committed?.get(index), metadata.image)),
-  )
+  // The coordinator may know another topic by this name than this broker did.
+  const isOfOtherTopic = (offset: FetchedOffset | undefined) =>
+    topicId !== zeroTopicId && offset?.topicId !== zeroTopicId && offset?.topicId !== topicId
+  const partitions = partitionIndexes.map((index) => {
+    const offset = offsets?.get(index)
+    return fetchedPartition(index, isOfOtherTopic(offset) ? undefined : offset)
+  })
   return { name, topicId, partitions }
 }
 
-function allTopics(offsets: GroupOffsets, image: MetadataImage): FetchedTopic[] {
+function allTopics(
+  offsets: ReadonlyMap<string, ReadonlyMap<number, FetchedOffset>>,
+  image: MetadataImage,
+): FetchedTopic[] {
   return [...offsets].map(([name, partitions]) => ({
     name,
     topicId: image.topics.get(name)?.topicId ?? zeroTopicId,
-    partitions: [...partitions].map(([index, committed]) =>
-      fetchedPartition(index, unlessOrphaned(committed, image)),
-    ),
+    partitions: [...partitions].map(([index, offset]) => fetchedPartition(index, offset)),
   }))
-}
-
-/** The offsets of a deleted topic are removed gradually, and must not apply to its successor. */
-function unlessOrphaned(committed: CommittedOffset | undefined, { topicsById }: MetadataImage) {
-  const topicId = committed?.topicId ?? zeroTopicId
-  return topicId === zeroTopicId || topicsById.has(topicId) ? committed : undefined
 }
 
 function errorTopic({ name, topicId, partitionIndexes }: RequestedTopic, { code }: KafkaError) {
@@ -198,12 +139,13 @@ function errorTopic({ name, topicId, partitionIndexes }: RequestedTopic, { code 
   return { name, topicId, partitions }
 }
 
-function fetchedPartition(partitionIndex: number, committed: CommittedOffset | undefined) {
+function fetchedPartition(partitionIndex: number, fetched: FetchedOffset | undefined) {
+  const error = fetched?.isUnstable ? kafkaErrors.UNSTABLE_OFFSET_COMMIT : kafkaErrors.NONE
   return {
     partitionIndex,
-    committedOffset: committed?.offset ?? -1n,
-    committedLeaderEpoch: committed?.leaderEpoch ?? -1,
-    metadata: committed?.metadata ?? '',
-    errorCode: kafkaErrors.NONE.code,
+    committedOffset: fetched?.offset ?? -1n,
+    committedLeaderEpoch: fetched?.leaderEpoch ?? -1,
+    metadata: fetched?.metadata ?? '',
+    errorCode: error.code,
   }
 }

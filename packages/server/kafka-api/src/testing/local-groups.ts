@@ -25,6 +25,7 @@ export class LocalGroups implements Groups {
     )
   }
 
+  readonly coordinatorOf = () => 1
   readonly leaderEpochAt = async () => 0
   readonly partitionOf = () => 0
   readonly runtimeOf = async () => undefined

@@ -153,7 +153,7 @@ export const transactionMutations: readonly Mutation[] = [
   },
   {
     rule: 'requireStable rejects pending offsets',
-    file: 'packages/server/kafka-api/src/handlers/offset-fetch.ts',
+    file: coordinators('groups/offset-query'),
     from: 'if (requireStable)',
     to: 'if (false)',
   },
