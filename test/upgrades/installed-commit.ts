@@ -10,6 +10,9 @@ export { baselineCommit }
 /** The version that defines `naru.version` 15. */
 export const level15Commit = '3ba5e85d3'
 
+/** The latest version that counts as released, also at level 15. */
+export const releasedCommit = '10996fde5'
+
 /** False in a source archive or a shallow clone. */
 export const hasGitHistory =
   spawnSync('git', ['-C', root, 'cat-file', '-e', baselineCommit]).status === 0

@@ -16,7 +16,13 @@ import { naru } from '../support/naru.ts'
 import { auditRecords } from '../support/record-audit.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { isExtended } from '../support/run-length.ts'
-import { baselineCommit, entryPointOf, hasGitHistory, level15Commit } from './installed-commit.ts'
+import {
+  baselineCommit,
+  entryPointOf,
+  hasGitHistory,
+  level15Commit,
+  releasedCommit,
+} from './installed-commit.ts'
 
 const topic = 'orders'
 const partitions = 3
@@ -37,6 +43,7 @@ const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1', 'se
 const origins = [
   { commit: baselineCommit, level: baselineLevel },
   { commit: level15Commit, level: 15 },
+  { commit: releasedCommit, level: 15 },
 ]
 const current = undefined
 
