@@ -122,6 +122,20 @@ it('deletes unfinished jobs only if the deletion of records is forced', async ()
   expect(await admin.deleteRecords(topic, new Map([[0, -1n]]))).toEqual(new Map([[0, 5n]]))
 })
 
+it('takes no transaction marker or aborted record for an unfinished job', async () => {
+  const { jobs, admin, topic } = await setUp()
+  await admin.alterTopicConfigs(topic, { 'retention.ms': '-1' })
+  await using producer = jobs.client.producer({ transactionalId: topic })
+  for (const outcome of ['commit', 'abort'] as const) {
+    const transaction = await producer.beginTransaction()
+    await transaction.send({ topic, value: outcome })
+    await transaction[outcome]()
+  }
+  await jobs.work()
+  await jobs.confirmed(1)
+  await poll(() => admin.deleteRecords(topic, new Map([[0, -1n]]))).toEqual(new Map([[0, 4n]]))
+})
+
 it.each(['queue', 'offsets'])('deleting the %s frees the topic', async (subject) => {
   const { admin, topic, groupId, expectDeleted } = await abandoned()
   if (subject === 'queue') await admin.queues.delete(groupId)
