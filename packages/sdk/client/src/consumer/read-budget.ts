@@ -10,7 +10,7 @@ export interface Budgeted<T> extends Disposable {
 export interface ReadBudget {
   readonly allowsPrefetch: boolean
   /** Reading fails with MESSAGE_TOO_LARGE at a batch that decompresses to more. */
-  readonly maxBatchBytes?: number
+  readonly maxBatchBytes?: number | undefined
   /** May discard the result of `run` and repeat it once memory is available. */
   fetch<T>(run: () => Promise<T>, sizeOf: (value: T) => number): Promise<Budgeted<T>>
   /** Calls `run` once memory is available. The result holds memory until the next `decode`. */

@@ -16,6 +16,7 @@ import type { ConsumeRequest, ConsumeResponse } from './codec-types.ts'
 import { parseEncoding } from './encoded-records.ts'
 import { parseIsolation, parsePosition } from './position.ts'
 import { recordFields } from './record-codecs.ts'
+import type { RefetchPacer } from './refetch-pacer.ts'
 import { StreamMember } from './stream-member.ts'
 import { SubscribedTopics } from './subscribed-topics.ts'
 import { lookupSubscription, processingTimeoutMsOf, validateSubscription } from './subscription.ts'
@@ -30,6 +31,7 @@ interface ConsumePorts {
   readonly clock: Clock
   readonly slicer: TimeSlicer
   readonly metadata: LocalMetadata
+  readonly pacer: RefetchPacer
   /** The member buffers about this much per broker, and half as much behind its send windows. */
   readonly fetchMaxBytes: number
 }
@@ -37,7 +39,7 @@ interface ConsumePorts {
 export async function consume(
   stream: BidiStream<ConsumeRequest, ConsumeResponse>,
   start: ConsumeStart | undefined,
-  { clock, slicer, metadata, fetchMaxBytes }: ConsumePorts,
+  { clock, slicer, metadata, pacer, fetchMaxBytes }: ConsumePorts,
 ): Promise<KafkaError | undefined> {
   if (start === undefined)
     return invalidField('start', 'The first message of the stream must be start')
@@ -53,7 +55,8 @@ export async function consume(
   if (isError(autoOffsetReset)) return autoOffsetReset
   if (isError(isolationLevel)) return isolationLevel
   if (isError(encoding)) return encoding
-  const { caller, signal, budget } = stream
+  const { caller, signal } = stream
+  const budget = pacer.pace(stream.budget)
   using sender = new KeepaliveSender(stream, clock, { idle: {} }).start()
   await sender.send({ idle: {} })
   const topics = await lookupSubscription(metadata, start.topics)
@@ -76,6 +79,7 @@ export async function consume(
       fetchMaxBytes,
       budget,
     },
+    onDropped: budget.onDropped,
     expectsSuccessor: () => start.instanceId !== '' || signal.reason === shutdownError,
   })
   return await member.run()

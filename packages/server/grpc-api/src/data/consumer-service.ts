@@ -1,10 +1,11 @@
-import { type Clock, TimeSlicer } from '@naru/base'
+import { type Clock, type MemoryPool, TimeSlicer } from '@naru/base'
 import type { LocalMetadata } from '../calls/local-metadata.ts'
 import type { Service } from '../calls/service.ts'
 import { commitOffsets } from './commit-offsets.ts'
 import { consume } from './consume.ts'
 import { fetch } from './fetch.ts'
 import { consumerCodecs } from './record-codecs.ts'
+import { RefetchPacer } from './refetch-pacer.ts'
 import { type StreamLimits, StreamQuota } from './stream-quota.ts'
 import { tail } from './tail.ts'
 
@@ -14,10 +15,14 @@ const readerBytes = { totalBytes: 64 << 20, maxBytes: 2 << 20 }
 export function consumerService(
   metadata: LocalMetadata,
   clock: Clock,
+  memory: MemoryPool,
   limits: StreamLimits,
 ): Service<'naru.v1.ConsumerService', typeof consumerCodecs> {
   const { image, isCurrent } = metadata
-  const readers = new StreamQuota(limits, readerBytes)
+  // The queues behind the send windows are outside of the pool, so they must shrink with it.
+  const totalBytes = Math.min(readerBytes.totalBytes, memory.capacityBytes / 2)
+  const readers = new StreamQuota(limits, { ...readerBytes, totalBytes })
+  const pacer = new RefetchPacer(clock)
   const slicer = new TimeSlicer(clock)
   return {
     name: 'naru.v1.ConsumerService',
@@ -42,7 +47,7 @@ export function consumerService(
         // The first message carries what the pipeline authorizes.
         const start = (await stream.frames.next()).value?.start
         return readers.run(stream.caller, (fetchMaxBytes) =>
-          consume(stream, start, { clock, slicer, metadata, fetchMaxBytes }),
+          consume(stream, start, { clock, slicer, metadata, pacer, fetchMaxBytes }),
         )
       },
     },

@@ -26,7 +26,7 @@ export function dataServices(ports: DataPorts): AnyService[] {
   const { localMetadata, clock, maxMessageBytes } = ports
   return [
     producerService(localMetadata.image, ports),
-    consumerService(localMetadata, clock, ports),
+    consumerService(localMetadata, clock, ports.memory, ports),
     queueService(localMetadata, clock, ports.memory, ports),
     metadataService(localMetadata, clock, maxMessageBytes),
     groupService(localMetadata.image, clock, ports),

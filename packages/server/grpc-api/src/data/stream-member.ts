@@ -69,6 +69,8 @@ export interface StreamMemberOptions extends Omit<WindowLimits, 'partitionCount'
   readonly stream: Pick<BidiStream<ConsumeRequest, ConsumeResponse>, 'frames' | 'send' | 'signal'>
   readonly topics: Pick<SubscribedTopics, 'names' | 'check' | 'isDeleted'>
   readonly consumer: GroupConsumerOptions & SubscribeOptions
+  /** Called when the rest of a fetch is dropped. */
+  readonly onDropped: () => void
   readonly expectsSuccessor: MemberHost['expectsSuccessor']
 }
 
@@ -85,6 +87,8 @@ export class StreamMember {
   /** The latest commits, by partition name, while the transport has no room to report them. */
   readonly #unreportedCommits = new Map<string, PartitionOffset>()
   #isReportingCommits = false
+  /** Whether the client has processed nothing since a fetch was dropped. It gets no second wait. */
+  #isStalled = false
   readonly #leaving = new AbortController()
   readonly #lost = Promise.withResolvers<KafkaError>()
   /** Resolves when the transport can take another batch. */
@@ -182,8 +186,11 @@ export class StreamMember {
     while (rest.length > 0 && isWanted()) {
       const runs = takeRuns(rest, window.room)
       if (runs.length === 0) {
-        await this.#awaitStarved(cursor, window)
-        if (!window.isStarved) session.owned.assignment.setSaturated(cursor, true)
+        if (!this.#isStalled) await this.#awaitStarved(cursor, window)
+        if (window.isStarved) continue
+        this.#isStalled = true
+        this.#options.onDropped()
+        session.owned.assignment.setSaturated(cursor, true)
         continue
       }
       const encoded = await encodeRuns(runs, encoding, slicer)
@@ -318,6 +325,7 @@ export class StreamMember {
   }
 
   #markProcessed({ offsets }: Processed): void {
+    this.#isStalled = false
     const nowMs = this.#options.clock.monotonic()
     for (const entry of offsets) {
       const [cursor] = this.#cursorsOf([entry])

@@ -62,6 +62,7 @@ it('Consume ends when its broker cannot reach the coordinator', async () => {
     clock,
     slicer: new TimeSlicer(clock),
     encoding: { isPacked: false, recordsField: 3 },
+    onDropped: () => {},
     maxAdaptiveRecords: 2_000,
     stream: { frames, signal, send: async () => {} } as never,
     topics: { names: ['t'], check: () => undefined, isDeleted: () => false },
