@@ -99,8 +99,8 @@ it('closes the connection with the most calls at the call limit', async () => {
 it('Fetch delivers the records before an oversized batch, then names the next offset', async () => {
   await using client = await connect(broker.bootstrap)
   await client.admin.createTopic('oversized', { partitions: 1 })
-  const producer = client.producer({ compression: 'zstd', bufferMemory: 64 << 20 })
-  for (const size of [1, 33 << 20])
+  const producer = client.producer({ compression: 'zstd', bufferMemory: 256 << 20 })
+  for (const size of [1, 133 << 20])
     await producer.send({ topic: 'oversized', value: Buffer.alloc(size) })
   using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
   expect((await stub.call('Fetch', { topic: 'oversized' }))['nextOffset']).toBe('1')

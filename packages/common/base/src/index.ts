@@ -43,7 +43,7 @@ export type { LogFields, Logger } from './logger.ts'
 export { silentLogger } from './logger.ts'
 export type { MemoryBound, MemoryProfile } from './memory-budget.ts'
 export { deriveBounds, logMemoryBudget, requiredBytes } from './memory-budget.ts'
-export { type MemoryKind, type MemoryLease, MemoryPool } from './memory-pool.ts'
+export { largeBufferBytes, type MemoryKind, type MemoryLease, MemoryPool } from './memory-pool.ts'
 export type {
   AcceptStream,
   MessageNetwork,

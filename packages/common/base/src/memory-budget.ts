@@ -42,7 +42,7 @@ export function deriveBounds<Name extends string>(
 /** The estimated size of the process when it has reached all its bounds. */
 export function requiredBytes<Name extends string>(
   { baseBytes, bounds }: MemoryProfile<Name>,
-  values: Readonly<Record<Name, number>>,
+  values: Readonly<Record<NoInfer<Name>, number>>,
 ): number {
   const names = Object.keys(bounds) as Name[]
   return names.reduce((sum, name) => sum + values[name] * bounds[name].cost, baseBytes)
@@ -55,7 +55,7 @@ export function requiredBytes<Name extends string>(
 export function logMemoryBudget<Name extends string>(
   logger: Pick<Logger, 'info' | 'warn'>,
   profile: MemoryProfile<Name>,
-  { limitBytes, values }: { limitBytes: number; values: Readonly<Record<Name, number>> },
+  { limitBytes, values }: { limitBytes: number; values: Readonly<Record<NoInfer<Name>, number>> },
 ): void {
   if (!Number.isFinite(limitBytes)) return
   const required = requiredBytes(profile, values)

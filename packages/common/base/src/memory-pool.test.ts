@@ -127,3 +127,15 @@ it('serves waiting principals in turn, however many waiters each has', async () 
   await Promise.all(waits)
   expect(served.join('')).toBe('ababaaaaaaaa')
 })
+
+it('reports the release of a large decompressed batch, but not of a large response', () => {
+  const pool = new MemoryPool(256 << 20, { setTimer: () => ({ cancel() {} }) })
+  let count = 0
+  pool.onLargeRelease = () => count++
+  pool.charge('response', 50 << 20).release()
+  pool.charge('grpc-response', 8 << 20).release()
+  expect(count).toBe(0)
+  pool.charge('grpc-response', 50 << 20).release()
+  pool.charge('decompression', 50 << 20).release()
+  expect(count).toBe(2)
+})

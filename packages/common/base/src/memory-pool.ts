@@ -20,6 +20,9 @@ const kinds = [
 
 export type MemoryKind = (typeof kinds)[number]
 
+/** A dead buffer of this size is worth a full garbage collection. */
+export const largeBufferBytes = 16 << 20
+
 /** Bytes charged to a {@link MemoryPool}. */
 export interface MemoryLease extends Disposable {
   readonly bytes: number
@@ -55,6 +58,10 @@ interface Account {
  */
 export class MemoryPool {
   readonly capacityBytes: number
+  /** The decompressed size of the largest batch that the broker accepts. May exceed the capacity. */
+  readonly maxBatchBytes: number
+  /** Called when the memory of an unusually large batch has become garbage. */
+  onLargeRelease: (() => void) | undefined
   readonly #reserveBytes: number
   /** Negative when overdrawn. */
   #sharedFreeBytes: number
@@ -67,8 +74,13 @@ export class MemoryPool {
   ) as Record<MemoryKind, Account>
   readonly #monitor: SlowClientMonitor<MemoryKind>
 
-  constructor(capacityBytes: number, clock: Pick<Clock, 'setTimer'>) {
+  constructor(
+    capacityBytes: number,
+    clock: Pick<Clock, 'setTimer'>,
+    maxBatchBytes = capacityBytes,
+  ) {
     this.capacityBytes = capacityBytes
+    this.maxBatchBytes = maxBatchBytes
     this.#reserveBytes = Math.floor(capacityBytes / 2 / kinds.length)
     this.#sharedFreeBytes = capacityBytes - kinds.length * this.#reserveBytes
     this.#monitor = new SlowClientMonitor(clock, () =>
@@ -166,6 +178,12 @@ export class MemoryPool {
     this.#monitor.shed(share)
   }
 
+  /** Large requests and responses are ordinary, unless they exceed the whole pool. */
+  #isRare(account: Account, bytes: number): boolean {
+    const { decompression, 'grpc-response': decoded } = this.#accounts
+    return account === decompression || account === decoded || bytes > this.capacityBytes
+  }
+
   #freeBytes({ usedBytes }: Account): number {
     return Math.max(0, this.#reserveBytes - usedBytes) + Math.max(0, this.#sharedFreeBytes)
   }
@@ -185,6 +203,8 @@ export class MemoryPool {
     account.usedBytes += deltaBytes
     this.#sharedFreeBytes -= Math.max(account.usedBytes, this.#reserveBytes) - before
     if (this.#sharedFreeBytes < this.#reserveBytes) this.#monitor.start()
+    if (-deltaBytes >= largeBufferBytes && this.#isRare(account, -deltaBytes))
+      this.onLargeRelease?.()
     if (deltaBytes >= 0 || this.#waiterCount === 0) return
     // Later kinds are served first, since their waiters hold earlier kinds until they finish.
     for (const kind of kinds.toReversed()) this.#grant(this.#accounts[kind])

@@ -2,8 +2,8 @@ import { type ByteReader, DecodeError } from '@naru/base'
 
 /** The records may be valid, but decompressing them exceeds the caller's limit. */
 export class DecompressionLimitError extends DecodeError {
-  constructor(maxBytes: number) {
-    super(`Decompressing the records exceeds the limit of ${maxBytes} bytes`)
+  constructor(maxBytes: number, subject = 'Decompressing the records') {
+    super(`${subject} exceeds the limit of ${maxBytes} bytes`)
   }
 }
 
@@ -13,6 +13,8 @@ export interface CompressedPart {
   decompress(maxBytes: number): Buffer
   /** For parts whose output has no bound: decompresses in chunks, on the thread pool. */
   stream?(): AsyncIterable<Buffer>
+  /** How much of its output `stream` keeps, where that can be large. */
+  readonly windowBytes?: number
 }
 
 /** A format whose blocks are compressed independently of each other. */
@@ -22,7 +24,7 @@ export interface BlockFormat {
   readonly trailer?: Buffer
 }
 
-export type Compressor = NodeJS.ReadWriteStream | BlockFormat
+export type Compressor = (NodeJS.ReadWriteStream & { destroy(error: Error): void }) | BlockFormat
 
 export interface Codec {
   split(bytes: Buffer): Iterable<CompressedPart>

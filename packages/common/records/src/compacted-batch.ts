@@ -21,9 +21,18 @@ import { contentOf, RecordReader, type RecordView } from './record-reader.ts'
 
 export interface RecordFilter {
   readonly shouldRetain: (record: RecordView) => boolean
-  /** Delete horizon for newly seen tombstones and markers, in epoch milliseconds (KIP-534). */
-  readonly deleteHorizonMs: bigint
+  /**
+   * Delete horizon for newly seen tombstones and markers, in epoch milliseconds (KIP-534).
+   * Undefined leaves them without one.
+   */
+  readonly deleteHorizonMs: bigint | undefined
 }
+
+/**
+ * The most that a delete horizon adds to the content of a batch. It lengthens the timestamp delta of
+ * each of up to a million records.
+ */
+export const maxHorizonGrowthBytes = 8 << 20
 
 /**
  * Returns a batch of the retained records, or undefined if there are none. `batch` may be compacted
@@ -32,62 +41,70 @@ export interface RecordFilter {
 export function retainRecords(
   batch: Buffer,
   header: BatchHeader,
-  { shouldRetain, deleteHorizonMs }: RecordFilter,
+  filter: RecordFilter,
+  content = contentOf(batch, header),
 ): Buffer | undefined {
-  const content = contentOf(batch, header)
-  const retained = selectRecords(new RecordReader(content), header, shouldRetain)
-  if (retained.count === 0) return undefined
-  const isExpiring = retained.hasTombstone || isControl(header.attributes)
-  const setsDeleteHorizon = isExpiring && !hasDeleteHorizon(header.attributes)
-  if (retained.count === header.recordCount && !setsDeleteHorizon) return batch
-  const fields = {
-    ...header,
-    attributes: header.attributes | (setsDeleteHorizon ? attributeBits.deleteHorizon : 0),
-    baseTimestamp: setsDeleteHorizon ? deleteHorizonMs : header.baseTimestamp,
-    maxTimestamp: hasLogAppendTime(header.attributes)
-      ? header.maxTimestamp
-      : header.baseTimestamp + BigInt(retained.maxTimestampDelta),
-    recordCount: retained.count,
-  }
-  const bytes = compactRanges(content, retained.ranges)
-  const type = compressionOf(header.attributes) ?? 'none'
-  if (type === 'none' && !setsDeleteHorizon) {
-    return completeBatch(batch.subarray(0, batchHeaderBytes + bytes), fields)
-  }
-  const records = content.subarray(0, bytes)
-  const shift = header.baseTimestamp - deleteHorizonMs
-  return assembleBatch(fields, [
-    compress(type, setsDeleteHorizon ? rebaseTimestamps(records, shift) : records),
-  ])
-}
-
-interface RetainedRecords {
+  const reader = new RecordReader(content)
+  const retained = new RetainedRecords()
   /** Flattened start and end positions. Adjacent records are merged into one range. */
-  readonly ranges: readonly number[]
-  readonly count: number
-  readonly hasTombstone: boolean
-  readonly maxTimestampDelta: number
-}
-
-function selectRecords(
-  reader: RecordReader,
-  { recordCount }: BatchHeader,
-  shouldRetain: RecordFilter['shouldRetain'],
-): RetainedRecords {
   const ranges: number[] = []
-  let count = 0
-  let hasTombstone = false
-  let maxTimestampDelta = Number.NEGATIVE_INFINITY
-  for (let i = 0; i < recordCount; i++) {
+  for (let i = 0; i < header.recordCount; i++) {
     reader.next()
-    if (!shouldRetain(reader)) continue
-    count++
-    hasTombstone ||= reader.isTombstone
-    if (reader.timestampDelta > maxTimestampDelta) maxTimestampDelta = reader.timestampDelta
+    if (!filter.shouldRetain(reader)) continue
+    retained.add(reader)
     if (ranges.at(-1) === reader.from) ranges[ranges.length - 1] = reader.to
     else ranges.push(reader.from, reader.to)
   }
-  return { ranges, count, hasTombstone, maxTimestampDelta }
+  if (retained.count === 0) return undefined
+  const rewrite = retained.rewriteOf(header, filter)
+  if (rewrite === undefined) return batch
+  const { fields, shift } = rewrite
+  const bytes = compactRanges(content, ranges)
+  const type = compressionOf(header.attributes) ?? 'none'
+  if (type === 'none' && shift === undefined) {
+    return completeBatch(batch.subarray(0, batchHeaderBytes + bytes), fields)
+  }
+  const records = content.subarray(0, bytes)
+  return assembleBatch(fields, [
+    compress(type, shift === undefined ? records : rebaseTimestamps(records, shift)),
+  ])
+}
+
+interface Rewrite {
+  readonly fields: BatchHeader
+  /** How much earlier the base timestamp has become, if it is now a delete horizon. */
+  readonly shift: bigint | undefined
+}
+
+/** What the header of a compacted batch needs to know of its records. */
+export class RetainedRecords {
+  count = 0
+  #hasTombstone = false
+  #maxTimestampDelta = Number.NEGATIVE_INFINITY
+
+  add({ isTombstone, timestampDelta }: RecordReader): void {
+    this.count++
+    this.#hasTombstone ||= isTombstone
+    if (timestampDelta > this.#maxTimestampDelta) this.#maxTimestampDelta = timestampDelta
+  }
+
+  /** Undefined if the batch stays as it is. Requires a retained record. */
+  rewriteOf(header: BatchHeader, { deleteHorizonMs }: RecordFilter): Rewrite | undefined {
+    const { attributes, baseTimestamp } = header
+    const isExpiring = this.#hasTombstone || isControl(attributes)
+    const horizonMs = isExpiring && !hasDeleteHorizon(attributes) ? deleteHorizonMs : undefined
+    if (this.count === header.recordCount && horizonMs === undefined) return undefined
+    const fields = {
+      ...header,
+      attributes: attributes | (horizonMs === undefined ? 0 : attributeBits.deleteHorizon),
+      baseTimestamp: horizonMs ?? baseTimestamp,
+      maxTimestamp: hasLogAppendTime(attributes)
+        ? header.maxTimestamp
+        : baseTimestamp + BigInt(this.#maxTimestampDelta),
+      recordCount: this.count,
+    }
+    return { fields, shift: horizonMs === undefined ? undefined : baseTimestamp - horizonMs }
+  }
 }
 
 /** Moves the ranges to the start of `bytes` and returns their total length. */
@@ -107,15 +124,20 @@ function rebaseTimestamps(records: Buffer, shift: bigint): Buffer {
   const reader = new RecordReader(records)
   while (reader.to < records.length) {
     reader.next()
-    const record = writer.nested()
-    record.int8(0)
-    record.varlong(BigInt(reader.timestampDelta) + shift)
-    record.bytes(records.subarray(reader.restStart, reader.to))
-    const encoded = record.finish()
-    writer.varint(encoded.length)
-    writer.bytes(encoded)
+    writeRebasedPrefix(writer, reader, shift)
+    writer.bytes(records.subarray(reader.restStart, reader.to))
   }
   return writer.finish()
+}
+
+/** Writes a record up to its `restStart`, for a base timestamp that is `shift` earlier. */
+export function writeRebasedPrefix(writer: ByteWriter, record: RecordReader, shift: bigint): void {
+  const prefix = writer.nested()
+  prefix.int8(0)
+  prefix.varlong(BigInt(record.timestampDelta) + shift)
+  const encoded = prefix.finish()
+  writer.varint(encoded.length + record.to - record.restStart)
+  writer.bytes(encoded)
 }
 
 /** An empty batch that preserves producer state after all its records were removed. */

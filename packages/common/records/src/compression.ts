@@ -12,7 +12,7 @@ import { gzipCodec, zstdCodec } from './zlib-codecs.ts'
 export const compressionTypes = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 export type CompressionType = (typeof compressionTypes)[number]
 
-/** Per batch. Compaction and consumers hold a whole decompressed batch in memory. */
+/** Per batch, which consumers hold in memory. A broker with little memory accepts less. */
 export const maxDecompressedBytes = 256 << 20
 /** A part takes time even when it is empty, so a size limit also limits the number of parts. */
 const minPartCostBytes = 4096
@@ -42,6 +42,8 @@ export function decompress(type: CompressionType, bytes: Buffer, maxBytes: numbe
       chunks.push(chunk)
     }
   } catch (error) {
+    // A part knows only what is left of the limit.
+    if (error instanceof DecompressionLimitError) throw new DecompressionLimitError(maxBytes)
     throw decompressionError(type, error)
   }
   return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, size)

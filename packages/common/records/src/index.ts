@@ -24,10 +24,16 @@ export {
   recordCountAt,
   timestampOf,
 } from './batch-header.ts'
+export {
+  compressChunks,
+  contentChunksOf,
+  maxInlineBytes,
+} from './batch-stream.ts'
 export { DecompressionLimitError, slicesOf } from './codec.ts'
 export {
   emptiedBatch,
   fillerBatch,
+  maxHorizonGrowthBytes,
   retainRecords,
   type SequenceEnd,
   sequenceEndBatch,
@@ -36,11 +42,9 @@ export {
 export type { CompressionType } from './compression.ts'
 export {
   compress,
-  compressedParts,
   compressionTypes,
   createCompressor,
   decompress,
-  decompressionError,
   maxDecompressedBytes,
 } from './compression.ts'
 export type {
@@ -67,12 +71,13 @@ export {
 export { partialBatch, RecordIndex } from './record-index.ts'
 export { encodeRanges, type RecordRanges, type SelectedRanges } from './record-ranges.ts'
 export type { RecordView } from './record-reader.ts'
-export { contentWithin, visitRecords } from './record-reader.ts'
+export { contentWithin } from './record-reader.ts'
 export { RecordRun, recordRunsOf, runColumns, runRowSize } from './record-run.ts'
 export type { FieldObserver } from './record-scanner.ts'
 export { RecordScanner, recordFields } from './record-scanner.ts'
 export { RecordSelector } from './record-selector.ts'
 export { copyRange } from './record-writer.ts'
+export { type CompactionStreamLimits, compactRecords, visitRecords } from './streamed-compaction.ts'
 export type { TimestampTarget } from './timestamp-search.ts'
 export { TimestampSearch } from './timestamp-search.ts'
 export type { ValidationRules, ValidBatch } from './validate-batch.ts'

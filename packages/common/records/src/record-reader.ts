@@ -62,19 +62,6 @@ export class RecordReader implements RecordView {
   }
 }
 
-/** Visits each record of a CRC-checked batch. Throws DecodeError if the records are malformed. */
-export function visitRecords(
-  batch: Buffer,
-  header: BatchHeader,
-  visit: (record: RecordView) => void,
-): void {
-  const reader = new RecordReader(contentOf(batch, header))
-  for (let i = 0; i < header.recordCount; i++) {
-    reader.next()
-    visit(reader)
-  }
-}
-
 /** The decompressed records of a CRC-checked batch. */
 export function contentOf(
   batch: Buffer,

@@ -2,6 +2,7 @@
 import { ByteReader, DecodeError, firstIndexWhere } from '@naru/base'
 import { hasLogAppendTime } from './attributes.ts'
 import type { BatchHeader } from './batch-header.ts'
+import { DecompressionLimitError } from './codec.ts'
 import type { ChunkLimits } from './record-batch.ts'
 import { contentOf, RecordReader } from './record-reader.ts'
 
@@ -79,7 +80,10 @@ export class RecordRun {
   }
 }
 
-/** Like `recordChunksOf`, but yields runs. Headers are not parsed. */
+/**
+ * Like `recordChunksOf`, but yields runs. Headers are not parsed. A record is copied whole, several
+ * times, on its way into another format, so it may have only half of `maxBytes`.
+ */
 export function* recordRunsOf(
   batch: Buffer,
   header: BatchHeader,
@@ -87,12 +91,23 @@ export function* recordRunsOf(
 ): Generator<RecordRun> {
   const { baseOffset, recordCount } = header
   const reader = new RecordReader(contentOf(batch, header, maxBytes))
+  if (maxBytes !== undefined) checkRecordSizes(reader.bytes, recordCount, Math.floor(maxBytes / 2))
   const fromDelta = Number(fromOffset - baseOffset)
   for (let remaining = recordCount; remaining > 0; remaining -= maxRecords) {
     const rows = readRows(reader, header, Math.min(remaining, maxRecords))
     const run = new RecordRun(reader.bytes, baseOffset, rows)
     const skipped = fromDelta > 0 ? run.indexOf(fromOffset) : 0
     if (skipped < run.length) yield run.slice(skipped)
+  }
+}
+
+function checkRecordSizes(content: Buffer, recordCount: number, maxBytes: number): void {
+  if (content.length <= maxBytes) return
+  const reader = new RecordReader(content)
+  for (let index = 0; index < recordCount; index++) {
+    reader.next()
+    const size = reader.to - reader.from
+    if (size > maxBytes) throw new DecompressionLimitError(maxBytes, `A record of ${size} bytes`)
   }
 }
 

@@ -44,8 +44,16 @@ export const zstdCodec: Codec = {
   // Node stops after the first frame, and does not notice a truncated one.
   *split(bytes) {
     if (!hasZstd) return yield* portableZstdParts(bytes)
-    for (const { bytes: frame, contentBytes = frame.length * typicalRatio } of zstdFrames(bytes)) {
-      yield zlibPart(frame, contentBytes, zlib.zstdDecompressSync, zlib.createZstdDecompress)
+    for (const { bytes: frame, contentBytes, windowBytes } of zstdFrames(bytes)) {
+      const expectedBytes = contentBytes ?? frame.length * typicalRatio
+      const { zstdDecompressSync, createZstdDecompress } = zlib
+      const { decompress, stream } = zlibPart(
+        frame,
+        expectedBytes,
+        zstdDecompressSync,
+        createZstdDecompress,
+      )
+      yield { decompress, stream, windowBytes }
     }
   },
   checkFraming: checkZstdFraming,
@@ -92,7 +100,7 @@ function zlibPart(
     options: { maxOutputLength: number; chunkSize: number },
   ) => Buffer,
   createStream: (options: { chunkSize: number }) => zlib.Gunzip,
-): CompressedPart {
+): Required<Omit<CompressedPart, 'windowBytes'>> {
   const attempt = (maxBytes: number, chunkBytes: number) => {
     try {
       return inOneChunk(chunkBytes, (chunkSize) =>

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 
 /** Buffer growth that triggers a young GC. Much less would promote the buffers in flight. */
@@ -78,4 +79,23 @@ export function startBufferCollector(): void {
     collector.collectIfDue()
   }
   sample()
+}
+
+let reclaiming: Promise<void> | undefined
+
+/**
+ * Frees dead buffers with a full GC, for a caller that has just dropped tens of megabytes. The
+ * {@link BufferCollector} would notice only at the next allocation of that size, which may be in
+ * another thread. No effect without `--expose-gc`.
+ */
+export function reclaimBuffers(): Promise<void> {
+  reclaiming ??= (async () => {
+    // Lets the caller's frames unwind.
+    await nextTurn()
+    reclaiming = undefined
+    globalThis.gc?.({ type: 'major' })
+    // The finalizers of native addons run in the next turn.
+    await nextTurn()
+  })()
+  return reclaiming
 }

@@ -84,6 +84,7 @@ export function createBroker(machine: BrokerOptions): Promise<Broker> {
   const components: BrokerComponents = {}
   const resources = createResources(options, () => components.dynamicConfig ?? options.config)
   const memory = createMemoryPool(options.config, options.clock)
+  memory.onLargeRelease = options.reclaimBuffers
   const audit = new RateLimitedAuditLog(options.logger.child('audit'), options.clock)
   const policy = new ClientPolicy(options, audit)
   const { nodeId, role } = options.config

@@ -1,6 +1,7 @@
 import type { MetadataRuntime } from '@naru/consensus'
 import type { LogDirectory } from '@naru/log'
 import { shareGroupStateTopic } from '@naru/model'
+import { maxHorizonGrowthBytes } from '@naru/records'
 import {
   CompactionTask,
   EvictionTask,
@@ -46,7 +47,7 @@ export function createCleanupTasks(
       all: () => partitions.all().filter(({ topic }) => topic !== shareGroupStateTopic),
     },
     hasLaggingReplica: (replica) => partitions.hasLaggingReplica(replica),
-    cleanerConfig: () => cleanerConfig(dynamicConfig),
+    cleanerConfig: () => cleanerConfig(dynamicConfig, options),
   })
   const shareCompaction = createShareCompaction(options, services)
   dynamicConfig.watch(['log.cleaner.backoff.ms'], () => {
@@ -83,7 +84,7 @@ function createShareCompaction(
     partitions: { all: () => assigned().flatMap(local) },
     hasLaggingReplica: (replica) => partitions.hasLaggingReplica(replica),
     cleanerConfig: () => {
-      const { threads, intervalMs, limits } = cleanerConfig(dynamicConfig)
+      const { threads, intervalMs, limits } = cleanerConfig(dynamicConfig, options)
       const isUsed = assigned().length > 0
       const maxKeyBytes = Math.min(limits.maxKeyBytes, shareStateCleaner.maxKeyBytes)
       return {
@@ -95,7 +96,7 @@ function createShareCompaction(
   })
 }
 
-function cleanerConfig(config: DynamicConfig) {
+function cleanerConfig(config: DynamicConfig, { memory }: BrokerContext) {
   const threads = config.get('log.cleaner.threads')
   const perThread = (total: number) => total / Math.max(1, threads)
   return {
@@ -105,6 +106,7 @@ function cleanerConfig(config: DynamicConfig) {
       maxKeyBytes: Math.floor(perThread(config.get('log.cleaner.dedupe.buffer.size'))),
       loadFactor: config.get('log.cleaner.io.buffer.load.factor'),
       bufferBytes: Math.floor(perThread(config.get('log.cleaner.io.buffer.size'))),
+      maxHeldBytes: memory.maxBatchBytes + maxHorizonGrowthBytes,
       maxBytesPerSecond: perThread(config.get('log.cleaner.io.max.bytes.per.second')),
     },
   }

@@ -40,6 +40,8 @@ export interface BrokerOptions extends PipelineOptions {
   readonly maxDescriptors: number
   /** Reads the memory usage of the container. Undefined without a limit. */
   readonly readMemoryUsage?: (() => Promise<MemoryUsage>) | undefined
+  /** Frees dead buffers at once. Undefined without a memory limit. */
+  readonly reclaimBuffers?: (() => void) | undefined
   /** Feature levels that this build supports. */
   readonly features: readonly SupportedFeature[]
   readonly logger: Logger

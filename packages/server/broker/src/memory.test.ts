@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { resolveConfig } from './config/config.ts'
 import { brokerMemory } from './config/memory-bounds.ts'
-import { logMemoryBounds, memoryBoundsOf } from './memory.ts'
+import { createMemoryPool, logMemoryBounds, memoryBoundsOf } from './memory.ts'
 import { startMemoryGuard } from './resources/memory-guard.ts'
 import { planShards } from './shards/shard-layout.ts'
 
@@ -45,6 +45,7 @@ it('keeps the defaults without a memory limit, and under a large one', () => {
     recentBatches: 32 * MiB,
     fetchSessions: 64 * MiB,
     shareBatches: 32 * MiB,
+    decompressedBatch: 256 * MiB,
   })
   expect(brokersOf(16_384)[0]?.describe()).toEqual(resolveConfig([]).describe())
   expect(logOf(Infinity)).toEqual({ info: [], warn: [] })
@@ -59,6 +60,16 @@ it('the bounds of all shards together fit the memory limit', async () => {
     expect(required).toBeLessThanOrEqual(shards * shardMiB * MiB)
   })
   await fc.assert(fits, { numRuns: 20 })
+})
+
+it.each([
+  { limitMiB: 200, shards: 1, batchMiB: 32 },
+  { limitMiB: 512, shards: 1, batchMiB: 64 },
+  { limitMiB: 2048, shards: 1, batchMiB: 256 },
+  { limitMiB: 1088, shards: 2, batchMiB: 64 },
+])('accepts batches of $batchMiB MiB with $shards shards in $limitMiB MiB', (host) => {
+  const [config] = brokersOf(host.limitMiB, { 'naru.shards': host.shards })
+  expect(createMemoryPool(config!, new SimulatedClock()).maxBatchBytes).toBe(host.batchMiB * MiB)
 })
 
 it('logs the bounds that it derives', () => {

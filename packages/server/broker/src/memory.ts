@@ -1,6 +1,7 @@
 import { type Clock, deriveBounds, type Logger, logMemoryBudget, MemoryPool } from '@naru/base'
 import type { BrokerConfig } from './config/config.ts'
 import {
+  batchLimitBytes,
   brokerLimitBytes,
   brokerMemory,
   defaultMemoryPoolBytes,
@@ -10,7 +11,8 @@ import {
 
 export function createMemoryPool(config: BrokerConfig, clock: Clock): MemoryPool {
   const isTiered = config.get('remote.log.storage.system.enable')
-  return new MemoryPool(memoryPoolBytes(config) - (isTiered ? remoteCacheBytes(config) : 0), clock)
+  const capacityBytes = memoryPoolBytes(config) - (isTiered ? remoteCacheBytes(config) : 0)
+  return new MemoryPool(capacityBytes, clock, memoryBoundsOf(config).decompressedBatch)
 }
 
 /** The part of the budget that the cache of remote reads takes from the pool. */
@@ -29,7 +31,8 @@ export function memoryPoolBytes(config: BrokerConfig): number {
 export function memoryBoundsOf(config: BrokerConfig) {
   const bounds = deriveBounds(brokerMemory, limitOf(config))
   for (const name of memoryKeys) bounds[name] = config.get(name)
-  return { ...bounds, 'queued.max.request.bytes': memoryPoolBytes(config) }
+  const decompressedBatch = batchLimitBytes(limitOf(config))
+  return { ...bounds, 'queued.max.request.bytes': memoryPoolBytes(config), decompressedBatch }
 }
 
 export function logMemoryBounds(config: BrokerConfig, logger: Logger): void {

@@ -91,7 +91,7 @@ export class FutureLog {
   /** Completes the copy. Must run within {@link LogDirectory.whileIdle} of the source. */
   async seal(source: Log, control: CopyControl): Promise<SealedLog> {
     const { name, topicId } = this
-    const { flushMode, config, isCorrupt, logStartOffset, cleanOffset, compactedOffset } = source
+    const { flushMode, config, isCorrupt, logStartOffset, uniqueOffset, compactedOffset } = source
     const { writtenEnd: end, logId: movedFrom } = source
     const segments = source.segments.map((segment) => {
       return { baseOffset: segment.baseOffset, sizeBytes: readableBytes(source, segment) }
@@ -111,7 +111,7 @@ export class FutureLog {
       movedFrom: movedFrom.toString('hex'),
     }
     await this.#write(replaceIdentity(this.#options.fileSystem, this.path, identity))
-    const offsets = { logStartOffset, cleanOffset, compactedOffset, end }
+    const offsets = { logStartOffset, cleanOffset: uniqueOffset, compactedOffset, end }
     return { name, logId, movedFrom, flushMode, config, isCorrupt, segments, ...offsets }
   }
 

@@ -6,8 +6,10 @@
  * acknowledged. A log takes appends only once it is *loaded*: its derived state has been rebuilt
  * from a snapshot and the later batches.
  */
-import { assert, copyBytes } from '@naru/base'
+
+import { assert, copyBytes, min } from '@naru/base'
 import type { BatchHeader } from '@naru/records'
+import type { SkippedBatch } from './compaction/compactor.ts'
 import { LogDamage } from './damage/log-damage.ts'
 import type { DerivedState } from './derived-state.ts'
 import type { FlushMode, LogEnd } from './journal/checkpoint.ts'
@@ -44,8 +46,10 @@ export class Log {
   #truncationsInFlight = 0
   #truncationCount = 0
   #replacementCount = 0
-  /** The first dirty offset. The log is fully compacted below it. */
+  /** The first dirty offset. The log is fully compacted below it, except for skipped batches. */
   cleanOffset: bigint
+  /** The first batch that compaction has skipped since the log was opened, and `cleanOffset` then. */
+  skippedBatch: (SkippedBatch & { readonly cleanOffset: bigint }) | undefined
   /**
    * Compaction may have removed records below this offset. Truncating below it could drop the only
    * record of a key.
@@ -117,6 +121,14 @@ export class Log {
   }
 
   /** First offset that may be read. */
+  /**
+   * Keys below this offset are unique. It is stored as the clean offset, so that a restart compacts
+   * a skipped batch against all later records, before any of their tombstones can expire.
+   */
+  get uniqueOffset(): bigint {
+    return min(this.cleanOffset, this.skippedBatch?.cleanOffset ?? this.cleanOffset)
+  }
+
   get logStartOffset(): bigint {
     return this.#logStartOffset
   }
@@ -359,6 +371,7 @@ export class Log {
     this.#logStartOffset = offset
     this.#durableStartOffset = offset
     this.cleanOffset = offset
+    this.skippedBatch = undefined
     this.compactedOffset = offset
     this.derivedOffset = offset
     this.damage.truncateEnd(0n)

@@ -49,7 +49,7 @@ export class Truncation {
    * the files. If a checkpoint had the lower values, a crash could make deleted records reappear.
    */
   boundsOf(log: Log): LowerBounds {
-    const { logStartOffset, cleanOffset, compactedOffset } = log
+    const { logStartOffset, uniqueOffset: cleanOffset, compactedOffset } = log
     return this.#boundsBeforeReset.get(log) ?? { logStartOffset, cleanOffset, compactedOffset }
   }
 

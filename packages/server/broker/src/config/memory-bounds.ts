@@ -4,6 +4,7 @@
  */
 import { deriveBounds, type MemoryBound, type MemoryProfile } from '@naru/base'
 import { type BrokerKeyName, type BrokerValues, brokerConfigKeys } from '@naru/model'
+import { maxDecompressedBytes } from '@naru/records'
 
 const MiB = 1 << 20
 /** `queued.max.request.bytes` if it is not positive, and there is no memory limit. */
@@ -57,6 +58,15 @@ export const brokerMemory = {
     shareBatches: { max: 32 * MiB, min: 2 * MiB, cost: 1, percent: 2 },
   },
 } satisfies MemoryProfile
+
+/**
+ * The decompressed size of the largest batch that a broker accepts. At worst, a gRPC read or a
+ * compaction holds about three times as much. It is no bound with a part of its
+ * own, because an ordinary batch takes none of this. The minimum covers the largest gRPC request.
+ */
+export function batchLimitBytes(limitBytes: number): number {
+  return Math.min(maxDecompressedBytes, Math.max(32 * MiB, Math.floor(limitBytes / 8)))
+}
 
 /** The part of a host's limit that each of its brokers has. */
 export function brokerLimitBytes(hostLimitBytes: number, shards: number): number {

@@ -16,6 +16,7 @@ import {
   type TurnKind,
 } from '@naru/log'
 import { nodeFileSystem, systemClock } from '@naru/platform'
+import { reclaimBuffers, startBufferCollector } from '@naru/runtime/garbage-collection'
 
 /**
  * The main thread imports this module too, which puts it into Node's compile cache. A worker that
@@ -111,7 +112,8 @@ function serve(port: MessagePort): void {
   } catch {
     // Some systems do not permit changing the priority.
   }
-  const compactor = new LogCompactor(nodeFileSystem, systemClock)
+  startBufferCollector()
+  const compactor = new LogCompactor(nodeFileSystem, systemClock, reclaimBuffers)
   const disk = new RemoteTurns((request) => port.postMessage(request))
   port.on('message', (message: CompactionCall | TurnGrant) => {
     if (message.name === 'grant') disk.onGrant(message)

@@ -10,6 +10,7 @@ import {
   tcpTransport,
 } from '@naru/platform'
 import { assertBrokerPlatform } from '@naru/platform/broker-platform'
+import { reclaimBuffers } from '@naru/runtime/garbage-collection'
 import { type Broker, createBroker } from '../broker.ts'
 import type { BrokerOptions } from '../context.ts'
 import { SecretWatch } from '../security/secret-watch.ts'
@@ -59,6 +60,7 @@ export async function startBroker(options: NodeBrokerOptions): Promise<Broker> {
       objectStore,
       bootId: bootId(),
       maxDescriptors: maxDescriptors(),
+      reclaimBuffers: Number.isFinite(config.memoryLimitBytes) ? reclaimBuffers : undefined,
       readMemoryUsage: Number.isFinite(config.memoryLimitBytes) ? memoryUsageReader() : undefined,
       openCompactor: () => new CompactionThread(),
     })

@@ -14,6 +14,7 @@ import {
 import type { Logger, MemoryHolder, MemoryKind, MemoryLease, MemoryPool } from '@naru/base'
 import { NaruError } from '@naru/client'
 import { type Budgeted, type ReadBudget, unlimitedBudget } from '@naru/client/internal'
+import { maxHorizonGrowthBytes } from '@naru/records'
 import { relayFootprint } from '@naru/replicas'
 import { internalsOf, resetStream } from '@naru/rpc'
 import { turnsOf } from './turn-gate.ts'
@@ -32,8 +33,6 @@ const smallResponseBytes = 64 << 10
  * broker limits how many small ones even the fastest client can read.
  */
 const minProgressBytes = 8 << 10
-/** The lowest limit on a decompressed batch. Covers whatever a gRPC client can produce. */
-const minBatchLimitBytes = 32 << 20
 
 /** The request metadata is the only object that both an interceptor and a handler see. */
 const budgets = new WeakMap<Metadata, ResponseMemory>()
@@ -129,7 +128,7 @@ class ResponseMemory implements ReadBudget, MemoryHolder<MemoryKind> {
 
   /** A batch is decompressed in one step, before its size is known, so it needs a limit. */
   get maxBatchBytes(): number {
-    return Math.max(minBatchLimitBytes, Math.floor(this.#pool.capacityBytes / 8))
+    return this.#pool.maxBatchBytes + maxHorizonGrowthBytes
   }
 
   /**

@@ -130,7 +130,9 @@ export class Compaction {
     const { cleanOffset, config } = log
     const closed = closedSegments(log, job.endOffset)
     const dirty = closed.filter(({ endOffset }) => endOffset > cleanOffset)
-    const request = { ...job, cleanOffset, indexIntervalBytes: config.indexIntervalBytes }
+    const { indexIntervalBytes } = config
+    const hasSkippedBatch = log.skippedBatch !== undefined
+    const request = { ...job, cleanOffset, hasSkippedBatch, indexIntervalBytes }
     const end = await this.#withLiveSegments(log, dirty, async () => {
       const overlapping = await log.derived?.aborted.overlapping(
         cleanOffset,
@@ -182,6 +184,8 @@ export class Compaction {
         compactor.rewrite(group.map(fileOf), target),
       )
       if (rewritten === undefined) return 'changed'
+      if (rewritten.skipped !== undefined)
+        log.skippedBatch ??= { ...rewritten.skipped, cleanOffset: log.cleanOffset }
       await this.#options.runExclusive(log, async () => {
         if (!(await this.#prepareSwap(log, group, end))) return
         await this.#options.guard(this.#replace(log, group, { ...rewritten, path: target }))

@@ -21,6 +21,8 @@ export interface CompactionLimits {
    * own buffer.
    */
   readonly bufferBytes: number
+  /** The largest record, block or rewritten batch to hold. A batch that needs more is *skipped*. */
+  readonly maxHeldBytes: number
   /** Combined read and write rate: `log.cleaner.io.max.bytes.per.second`. */
   readonly maxBytesPerSecond: number
 }
@@ -51,11 +53,22 @@ export interface CompactionRequest {
    * the marker, it would apply the outcome of the producer's next transaction to them.
    */
   readonly hasLaggingReplica: boolean
-  /** Milliseconds since the Unix epoch. */
+  /** If true, tombstones are retained, because a skipped batch may have values of their keys. */
+  readonly hasSkippedBatch: boolean
+  /**
+   * Milliseconds since the Unix epoch. `-Infinity` while the clock is not confirmed: no delete
+   * horizon is set then, and none has passed.
+   */
   readonly nowMs: number
   /** `delete.retention.ms` */
   readonly deleteRetentionMs: number
   readonly indexIntervalBytes: number
+}
+
+/** An intact batch that compaction cannot decode or rewrite, and so retains unchanged. */
+export interface SkippedBatch {
+  readonly offset: bigint
+  readonly reason: string
 }
 
 /** Size and indexes of the fsynced file that replaces a group of segments. */
@@ -63,6 +76,8 @@ export interface RewrittenSegment {
   readonly sizeBytes: number
   readonly offsetIndex: Uint8Array
   readonly timeIndex: Uint8Array
+  /** The first one of this pass so far. */
+  readonly skipped?: SkippedBatch | undefined
 }
 
 /** Compaction was aborted by broker shutdown. The source segments are unchanged. */

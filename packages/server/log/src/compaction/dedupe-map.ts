@@ -61,6 +61,11 @@ export class DedupeMap {
     return this.#size
   }
 
+  /** The ordinal of the next record. */
+  get recordCount(): number {
+    return this.#recordCount
+  }
+
   /** Adds the next record, whose key is `bytes[from, to)`. Returns false if the map is full. */
   add(bytes: Buffer, key: KeyRange): boolean {
     if (!this.#ensureBitmapCapacity()) return false

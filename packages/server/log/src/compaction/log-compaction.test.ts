@@ -42,13 +42,26 @@ async function append(env: LogEnvironment, ...records: readonly AppendSpec[]): P
 
 function compact(
   env: LogEnvironment,
-  { deleteRetentionMs = 1_000, producedAt = [] as bigint[], hasLaggingReplica = false } = {},
+  {
+    deleteRetentionMs = 1_000,
+    producedAt = [] as bigint[],
+    hasLaggingReplica = false,
+    maxHeldBytes = 1 << 20,
+    maxKeyBytes = 1 << 20,
+    nowMs = env.clock.now(),
+  } = {},
 ): Promise<string> {
   const log = env.log(name)
   const job = {
-    limits: { maxKeyBytes: 1 << 20, loadFactor: 0.9, bufferBytes: 8_000, maxBytesPerSecond: 1e9 },
+    limits: {
+      maxKeyBytes,
+      loadFactor: 0.9,
+      bufferBytes: 8_000,
+      maxHeldBytes,
+      maxBytesPerSecond: 1e9,
+    },
     seed: Buffer.alloc(8),
-    nowMs: env.clock.now(),
+    nowMs,
     endOffset: log.activeSegment.baseOffset,
     deleteRetentionMs,
     producerBatchOffsets: producedAt,
@@ -101,6 +114,75 @@ it('retains an expired tombstone while a replica is out of sync', async () => {
   await append(env, ['last', 1])
   expect(await compact(env, { deleteRetentionMs: 0 })).toBe('done')
   expect(await valuesOf(env, 'k')).toEqual([])
+})
+
+it('neither sets nor passes a delete horizon without a confirmed clock', async () => {
+  const env = await setup(['k', 'old'], ['k', null])
+  const passes = [-Infinity, env.clock.now(), -Infinity]
+  for (const nowMs of passes) {
+    await append(env, ['fill', 1])
+    expect(await compact(env, { deleteRetentionMs: 0, nowMs })).toBe('done')
+    expect(await valuesOf(env, 'k')).toEqual(['null'])
+  }
+  await append(env, ['last', 1])
+  await compact(env)
+  expect(await valuesOf(env, 'k')).toEqual([])
+})
+
+/** Appends an uncompressed batch. zlib would work in real time. */
+async function appendBatch(env: LogEnvironment, records: [string, string][]): Promise<void> {
+  const batch = records.map(([key, value]) => ({ key, value }))
+  env.append(name, { records: batch, compression: 'none' })
+  await env.waitForConfirmation()
+}
+
+it('resurrects no key of a batch that is too large, with little memory or after a restart with more', async () => {
+  const env = await setup(['before', 'old'])
+  await appendBatch(env, [
+    ['before', 'new'],
+    ['k', 'old'],
+    ['large', 'x'.repeat(3_000)],
+    ['m', 'old'],
+  ])
+  await append(env, ['k', null], ['m', null], ['other', 'old'], ['other', 'new'])
+  const values = () => Promise.all(['k', 'm', 'other', 'before'].map((key) => valuesOf(env, key)))
+  const runPasses = async (maxHeldBytes: number) => {
+    for (let pass = 0; pass < 3; pass++) {
+      await append(env, ['fill', 1])
+      expect(await compact(env, { deleteRetentionMs: 0, maxHeldBytes })).toBe('done')
+    }
+    await env.idle()
+  }
+  const restart = async () => {
+    env.crash()
+    await env.open()
+  }
+  for (let run = 0; run < 2; run++) {
+    await runPasses(2_000)
+    expect(await values()).toEqual([['old', 'null'], ['old', 'null'], ['new'], ['new']])
+    const log = env.log(name)
+    expect(log.skippedBatch).toMatchObject({ offset: 1n, reason: expect.stringContaining('2000') })
+    expect(log.cleanOffset).toBe(log.activeSegment.baseOffset)
+    await restart()
+  }
+  await runPasses(1 << 20)
+  expect(await values()).toEqual([[], [], ['new'], ['new']])
+})
+
+it('makes progress inside a batch that has more keys than the map holds', async () => {
+  const env = await setup(['key-0', 'old'], ['key-199', 'old'])
+  await appendBatch(
+    env,
+    Array.from({ length: 200 }, (_, index) => [`key-${index}`, 'new']),
+  )
+  await append(env, ['key-100', 'newest'], ['fill', 1])
+  const log = env.log(name)
+  let passes = 0
+  for (; passes < 30 && log.cleanOffset < log.activeSegment.baseOffset; passes++)
+    await compact(env, { maxKeyBytes: 12_600 })
+  expect(passes).toBeGreaterThan(2)
+  const values = await Promise.all([0, 100, 199].map((index) => valuesOf(env, `key-${index}`)))
+  expect(values).toEqual([['new'], ['newest'], ['new']])
 })
 
 it('never removes a tombstone before the records it deletes', async () => {

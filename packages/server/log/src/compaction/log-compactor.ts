@@ -10,9 +10,12 @@ import {
   type FileSystem,
   FileSystemError,
   sleep,
+  TimeSlicer,
 } from '@naru/base'
 import {
   type BatchHeader,
+  type CompactionStreamLimits,
+  compactRecords,
   emptiedBatch,
   hasDeleteHorizon,
   isControl,
@@ -30,6 +33,7 @@ import {
   CompactorClosed,
   type RewrittenSegment,
   type SegmentFile,
+  type SkippedBatch,
 } from './compactor.ts'
 import { DedupeMap } from './dedupe-map.ts'
 import { visitBatches } from './segment-batches.ts'
@@ -38,6 +42,7 @@ import { SegmentWriter } from './segment-writer.ts'
 interface CompactionState {
   readonly request: CompactionRequest
   readonly disk: DiskTurns
+  readonly limits: CompactionStreamLimits
   /** Covers the dirty records only. */
   readonly dedupeMap: DedupeMap
   /** Exclusive end offset of the records in `dedupeMap`. */
@@ -50,33 +55,41 @@ interface CompactionState {
   readonly aborted: AbortedBatches
   /** Producers of which the rewrite pass has seen a transactional batch, but not yet its marker. */
   readonly openTransactions: Set<bigint>
+  /** The dirty batches that failed to decode, by base offset, with the ordinal after their keys. */
+  readonly undecodable: Map<bigint, { readonly reason: string; readonly nextOrdinal: number }>
+  /** The first batch that the rewrite pass has skipped. */
+  skipped?: SkippedBatch
 }
 
 export class LogCompactor implements Compactor {
   readonly #fileSystem: FileSystem
   readonly #clock: Clock
+  readonly #reclaim: CompactionStreamLimits['reclaim']
   #log: CompactionState | undefined
   #isClosed = false
 
-  constructor(fileSystem: FileSystem, clock: Clock) {
+  constructor(fileSystem: FileSystem, clock: Clock, reclaim?: () => Promise<void>) {
+    this.#reclaim = reclaim
     this.#fileSystem = fileSystem
     this.#clock = clock
   }
 
   async begin(request: CompactionRequest, disk: DiskTurns): Promise<bigint> {
-    const { maxKeyBytes: maxBytes, loadFactor } = request.limits
+    const { maxKeyBytes: maxBytes, loadFactor, maxHeldBytes } = request.limits
     this.#log = undefined
     const dedupeMap = new DedupeMap({ maxBytes, loadFactor, seed: Buffer.from(request.seed) })
-    const log = {
+    const log: CompactionState = {
       request,
       disk,
+      limits: { maxHeldBytes, slicer: new TimeSlicer(this.#clock), reclaim: this.#reclaim },
       dedupeMap,
       end: 0,
       nextOrdinal: 0,
       producerBatchOffsets: new Set(request.producerBatchOffsets),
       markerEpochs: epochsById(request.markerEpochs),
       aborted: new AbortedBatches(request.aborted),
-      openTransactions: new Set<bigint>(),
+      openTransactions: new Set(),
+      undecodable: new Map(),
     }
     this.#log = log
     for (const segment of request.dirty) {
@@ -99,15 +112,15 @@ export class LogCompactor implements Compactor {
         bufferBytes,
         indexIntervalBytes,
       })
-      const visit = (batch: Buffer, header: BatchHeader) => {
-        compactBatch(log, writer, { batch, header })
+      const visit = async (batch: Buffer, header: BatchHeader) => {
+        await compactBatch(log, writer, { batch, header })
         return !writer.isFull
       }
       for (const source of sources) await this.#read(source, visit, () => writer.maybeSync())
       if (writer.isFull) throw new FileSystemError('EFBIG', 'write', target)
       await writer.finish()
       await this.#inheritModifiedTime(sources, target)
-      return toRewrittenSegment(writer)
+      return { ...toRewrittenSegment(writer), skipped: log.skipped }
     } finally {
       await file.close()
     }
@@ -133,7 +146,7 @@ export class LogCompactor implements Compactor {
   /** Scans a segment at the throttled rate. Returns false if `visit` stopped the scan. */
   async #read(
     segment: SegmentFile,
-    visit: (batch: Buffer, header: BatchHeader) => boolean,
+    visit: (batch: Buffer, header: BatchHeader) => Promise<boolean>,
     afterRead = async () => {},
   ): Promise<boolean> {
     const { request, disk } = this.#current
@@ -145,8 +158,8 @@ export class LogCompactor implements Compactor {
       await visitBatches(file, segment, {
         disk,
         bufferBytes: Math.ceil(bufferBytes / 2),
-        visit: (batch, header) => {
-          isComplete = visit(batch, header)
+        visit: async (batch, header) => {
+          isComplete = await visit(batch, header)
           return isComplete
         },
         afterRead: async (bytes) => {
@@ -167,18 +180,29 @@ export class LogCompactor implements Compactor {
 /**
  * Returns false when the dedupe map is full; the remaining records wait for the next compaction.
  */
-function indexKeys(log: CompactionState, batch: Buffer, header: BatchHeader): boolean {
+async function indexKeys(
+  log: CompactionState,
+  batch: Buffer,
+  header: BatchHeader,
+): Promise<boolean> {
   if (header.baseOffset >= log.request.endOffset) return false
   const base = Number(header.baseOffset)
+  const cleanOffset = Number(log.request.cleanOffset)
   let hasCapacity = true
   const indexRecord = ({ bytes, offsetDelta, keyStart, keyEnd }: RecordView) => {
-    if (!hasCapacity || keyStart < 0) return
+    // A batch can have more keys than the map holds, so a pass may begin inside it.
+    if (!hasCapacity || keyStart < 0 || base + offsetDelta < cleanOffset) return
     hasCapacity = log.dedupeMap.add(bytes, { from: keyStart, to: keyEnd })
     if (!hasCapacity) log.end = base + offsetDelta
   }
   const shouldIndex =
     !isClean(log, header) && !isControl(header.attributes) && !isAborted(log, header)
-  if (shouldIndex) tryDecode(() => visitRecords(batch, header, indexRecord))
+  try {
+    if (shouldIndex) await visitRecords(batch, header, log.limits, indexRecord)
+  } catch (error) {
+    const nextOrdinal = log.dedupeMap.recordCount
+    log.undecodable.set(header.baseOffset, { reason: reasonOf(error), nextOrdinal })
+  }
   if (hasCapacity) log.end = Number(header.lastOffset) + 1
   return hasCapacity
 }
@@ -190,28 +214,35 @@ function isAborted({ aborted }: CompactionState, header: BatchHeader): boolean {
 /** Whether the tombstones or the marker of a batch may be removed. */
 function hasExpired({ request }: CompactionState, header: BatchHeader): boolean {
   if (request.hasLaggingReplica) return false
-  return hasDeleteHorizon(header.attributes) && header.baseTimestamp <= BigInt(request.nowMs)
+  return hasDeleteHorizon(header.attributes) && header.baseTimestamp <= request.nowMs
 }
 
 function isClean({ request }: CompactionState, { lastOffset }: BatchHeader): boolean {
   return lastOffset < request.cleanOffset
 }
 
-function compactBatch(
+async function compactBatch(
   log: CompactionState,
   writer: SegmentWriter,
   { batch, header }: { batch: Buffer; header: BatchHeader },
-): void {
-  const retained = Number(header.baseOffset) >= log.end ? batch : filterBatch(log, batch, header)
+): Promise<void> {
+  const retained =
+    Number(header.baseOffset) >= log.end ? batch : await filterBatch(log, batch, header)
   if (retained !== undefined) writer.retain(retained)
   else if (log.producerBatchOffsets.has(header.baseOffset)) writer.retain(emptiedBatch(header))
   else writer.drop(header)
 }
 
 /** Returns undefined if no record is retained. */
-function filterBatch(log: CompactionState, batch: Buffer, header: BatchHeader): Buffer | undefined {
+async function filterBatch(
+  log: CompactionState,
+  batch: Buffer,
+  header: BatchHeader,
+): Promise<Buffer | undefined> {
   const { nowMs, deleteRetentionMs } = log.request
-  const deleteHorizonMs = BigInt(nowMs) + BigInt(deleteRetentionMs)
+  const deleteHorizonMs = Number.isFinite(nowMs)
+    ? BigInt(nowMs) + BigInt(deleteRetentionMs)
+    : undefined
   if (isControl(header.attributes)) {
     if (isMarkerNeeded(log, header)) return batch
     const shouldRetain = () => !hasExpired(log, header)
@@ -219,8 +250,21 @@ function filterBatch(log: CompactionState, batch: Buffer, header: BatchHeader): 
   }
   if (isTransactional(header.attributes)) log.openTransactions.add(header.producerId)
   if (isAborted(log, header)) return undefined
+  const skip = (reason: string) => {
+    log.skipped ??= { offset: header.baseOffset, reason }
+    return batch
+  }
+  const failure = log.undecodable.get(header.baseOffset)
+  if (failure !== undefined) {
+    log.nextOrdinal = failure.nextOrdinal
+    return skip(failure.reason)
+  }
   const filter = { shouldRetain: recordFilter(log, header), deleteHorizonMs }
-  return (tryDecode(() => ({ batch: retainRecords(batch, header, filter) })) ?? { batch }).batch
+  try {
+    return await compactRecords(batch, header, log.limits, filter)
+  } catch (error) {
+    return skip(reasonOf(error))
+  }
 }
 
 /** A marker expires like a tombstone, once an earlier pass has removed its whole transaction. */
@@ -241,29 +285,24 @@ function epochsById(pairs: BigInt64Array): Map<bigint, number> {
 function recordFilter(log: CompactionState, header: BatchHeader): (record: RecordView) => boolean {
   const { dedupeMap } = log
   const base = Number(header.baseOffset)
-  const isExpired = hasExpired(log, header)
-  const isCleanBatch = isClean(log, header)
+  const cleanOffset = Number(log.request.cleanOffset)
+  const mayDeleteSkipped = log.request.hasSkippedBatch || log.skipped !== undefined
+  const isExpired = !mayDeleteSkipped && hasExpired(log, header)
   return ({ bytes, offsetDelta, keyStart, keyEnd, isTombstone }) => {
     if (base + offsetDelta >= log.end) return true
     if (keyStart < 0) return false
-    const isLatest = isCleanBatch
+    const isCleanRecord = base + offsetDelta < cleanOffset
+    const isLatest = isCleanRecord
       ? !dedupeMap.has(bytes, { from: keyStart, to: keyEnd })
       : dedupeMap.isLatest(log.nextOrdinal++)
     return isLatest && !(isTombstone && isExpired)
   }
 }
 
-/**
- * Returns undefined for an intact but undecodable batch (e.g. unknown codec), which is retained
- * unchanged.
- */
-function tryDecode<T>(read: () => T): T | undefined {
-  try {
-    return read()
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error
-    return undefined
-  }
+/** Why an intact batch cannot be compacted, such as its size or codec. Rethrows any other error. */
+function reasonOf(error: unknown): string {
+  if (error instanceof DecodeError) return error.message
+  throw error
 }
 
 function toRewrittenSegment({ segment }: SegmentWriter): RewrittenSegment {

@@ -24,7 +24,7 @@ export async function visitBatches(
   options: {
     readonly disk: DiskTurns
     readonly bufferBytes: number
-    readonly visit: (batch: Buffer, header: BatchHeader) => boolean
+    readonly visit: (batch: Buffer, header: BatchHeader) => Promise<boolean>
     readonly afterRead: (bytes: number) => Promise<void>
   },
 ): Promise<void> {
@@ -46,7 +46,7 @@ export async function visitBatches(
       if (size < batchHeaderBytes || !isContiguous || !isCrcValid(buffer, cursor, size)) {
         throw corruptBatchError(path, position + cursor)
       }
-      if (!options.visit(buffer.subarray(cursor, cursor + size), header)) return
+      if (!(await options.visit(buffer.subarray(cursor, cursor + size), header))) return
       nextOffset = header.lastOffset + 1n
       cursor += size
     }

@@ -1,7 +1,7 @@
 /** A log directory on a simulated disk, with a reference model of each log. */
 import { silentLogger } from '@naru/base'
 import { SeededRandom, SimulatedClock, SimulatedDisk } from '@naru/fakes'
-import { encodeBatch, readBatchHeader } from '@naru/records'
+import { type CompressionType, encodeBatch, readBatchHeader } from '@naru/records'
 import type { FlushMode, Log } from '../index.ts'
 import { LogCompactor, LogDirectory, OpenFiles } from '../index.ts'
 import type { LogDirectoryOptions } from '../log-directory-options.ts'
@@ -28,6 +28,7 @@ interface AppendedBatch {
   readonly valueBytes?: number
   readonly timestampMs?: number
   readonly records?: readonly AppendedRecord[]
+  readonly compression?: CompressionType
 }
 
 export class LogEnvironment {
@@ -175,6 +176,7 @@ export class LogEnvironment {
       valueBytes = 600,
       timestampMs = this.clock.now(),
       records: explicitRecords,
+      compression,
     }: AppendedBatch = {},
   ): void {
     const log = this.log(name)
@@ -196,7 +198,7 @@ export class LogEnvironment {
         baseOffset: log.logEndOffset,
         leaderEpoch: model.leaderEpoch,
         baseSequence: serial,
-        compression: this.random.pick(['none', 'none', 'none', 'gzip']),
+        compression: compression ?? this.random.pick(['none', 'none', 'none', 'gzip']),
       },
     )
     const header = readBatchHeader(batch)
@@ -277,6 +279,7 @@ export class LogEnvironment {
           maxKeyBytes: this.#maxKeyBytes,
           loadFactor: 0.9,
           bufferBytes: 4_000,
+          maxHeldBytes: 1 << 20,
           maxBytesPerSecond: Number.MAX_VALUE,
         },
         seed: this.random.bytes(8),

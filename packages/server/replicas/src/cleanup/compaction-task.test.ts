@@ -1,7 +1,9 @@
 import { silentLogger } from '@naru/base'
 import { SimulatedClock } from '@naru/fakes'
 import { DiskQueue, LogDirectoryError } from '@naru/log'
+import { batchesOf, encodeBatch, recordsOf } from '@naru/records'
 import { expect, it } from 'vitest'
+import { TestLog } from '../testing/test-log.ts'
 import { CompactionTask } from './compaction-task.ts'
 
 /** Counts the attempts to open an always-failing log over three cleaner runs. */
@@ -39,4 +41,28 @@ it('marks a corrupt log uncleanable, and retries after a transient read error', 
 
 it('leaves the log of a held replica alone', async () => {
   expect(await countAttempts('LOG_UNREADABLE', true)).toBe(0)
+})
+
+it('removes nothing by age while the clock is not confirmed', async () => {
+  const test = await TestLog.open()
+  const { log } = test
+  const tombstone = { key: Buffer.from('k'), value: null, headers: [], timestamp: 1n }
+  await test.append('k', 1n)
+  await test.write(encodeBatch([tombstone], { baseOffset: 1n, leaderEpoch: 0 }))
+  const offsetsAfter = async (policy = {}) => {
+    for (let pass = 0; pass < 2; pass++) {
+      await test.append('other', 1n)
+      log.roll()
+      await test.append('other', 1n)
+      await test.clean(policy)
+    }
+    const read = { offset: 0n, upTo: 2n, maxBytes: 1 << 20, minOneBatch: true }
+    const batches = batchesOf(await test.clock.drive(log.read(read)))
+    return [...batches].flatMap((batch) => recordsOf(batch)).map(({ offset }) => offset)
+  }
+  test.isClockConfirmed = false
+  expect(await offsetsAfter({ minLagMs: 1 })).toEqual([0n, 1n])
+  expect(await offsetsAfter()).toEqual([1n])
+  test.isClockConfirmed = true
+  expect(await offsetsAfter()).toEqual([])
 })

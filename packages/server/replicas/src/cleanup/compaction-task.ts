@@ -130,7 +130,7 @@ export class CompactionTask {
         seed: random.bytes(8),
         ...(await producerRetention(replica, this.#slicer)),
         hasLaggingReplica: hasLaggingReplica(replica),
-        nowMs: clock.now(),
+        nowMs: replica.deps.clusterTime.expiryTimeMs(),
         deleteRetentionMs: config.deleteRetentionMs,
         endOffset: range.endOffset,
       },
@@ -140,6 +140,10 @@ export class CompactionTask {
     const details = { log: log.name, ms, bytes: before, bytesAfter: log.sizeBytes }
     if (outcome === 'full') logger.warn('log-not-compacted', { ...details, reason: 'disk full' })
     else logger.info(outcome === 'done' ? 'log-compacted' : 'log-compaction-aborted', details)
+    if (log.skippedBatch === undefined) return
+    const { offset, reason } = log.skippedBatch
+    const hint = `Tombstones do not expire. Raise the broker's memory limit, or delete the batch and restart the broker`
+    logger.warn('batch-not-compacted', { log: log.name, offset: `${offset}`, reason, hint })
   }
 
   /** Undefined when there is nothing to compact. */
@@ -152,7 +156,7 @@ export class CompactionTask {
     await replica.open()
     const role = replica.readable({ allowFollower: true })
     if (isError(role) || log.damage.isStateIncomplete) return undefined
-    const nowMs = this.#options.clock.now()
+    const nowMs = replica.deps.clusterTime.expiryTimeMs()
     maybeRoll(log, config, nowMs)
     if (log.segments.length === 1) return undefined
     const segments = await describeSegments(log, { removalAgeMs: config.minLagMs || -1 })

@@ -1,27 +1,22 @@
-import { pipeline } from 'node:stream'
 import { SerialQueue } from '@naru/async'
 import type { MemoryPool, TimeSlicer } from '@naru/base'
+import { type KafkaError, kafkaErrors } from '@naru/model'
 import {
-  batchHeaderBytes,
+  type BatchHeader,
   type CompressionType,
-  compressedParts,
-  compressionOf,
+  compressChunks,
+  contentChunksOf,
   contentWithin,
-  createCompressor,
   DecompressionLimitError,
-  decompressionError,
   maxDecompressedBytes,
+  maxInlineBytes,
   type RecordScanner,
   readBatchHeader,
-  slicesOf,
   withCompression,
 } from '@naru/records'
 
-/** Batches up to this size, decompressed, are scanned in one step. Default clients send 1 MB. */
-export const maxInlineBytes = 2 << 20
 /** Covers the window of zstd up to level 19, and the largest LZ4 block. */
 const workingBytes = 8 << 20
-const chunkBytes = 256 << 10
 
 /** Scans a batch of any size, in bounded memory and time slices. Rejects with DecodeError. */
 export async function scanBatch(
@@ -33,6 +28,16 @@ export async function scanBatch(
   const content = contentWithin(batch, readBatchHeader(batch), maxInlineBytes)
   if (content === undefined) await deps.streamer.scan(batch, scanner)
   else scanner.end(content)
+}
+
+/** The error for a stored batch that needs more memory than this broker has. */
+export function unreadableBatch(
+  { baseOffset }: BatchHeader,
+  { message }: DecompressionLimitError,
+): KafkaError {
+  return kafkaErrors.MESSAGE_TOO_LARGE.withMessage(
+    `Cannot read the batch at offset ${baseOffset}: ${message}; raise the broker's memory limit`,
+  )
 }
 
 /**
@@ -51,70 +56,61 @@ export class BatchStreamer {
 
   /** Writes the records to `scanner` and ends it. Rejects with DecodeError. */
   scan(batch: Buffer, scanner: Pick<RecordScanner, 'write' | 'end'>): Promise<void> {
-    return this.#enqueue(async () => {
-      for await (const chunk of this.#chunksOf(batch)) scanner.write(chunk)
+    return this.#enqueue(batch, async (chunks) => {
+      for await (const chunk of chunks) scanner.write(chunk)
       scanner.end()
+    })
+  }
+
+  /** Like {@link scan}, for a batch that is to be stored. Returns the error if it is too large. */
+  admit(
+    batch: Buffer,
+    scanner: Pick<RecordScanner, 'write' | 'end'>,
+  ): Promise<KafkaError | undefined> {
+    const { maxBatchBytes } = this.#memory
+    return this.#enqueue(batch, async (chunks) => {
+      let size = 0
+      try {
+        for await (const chunk of chunks) {
+          size += chunk.length
+          if (size <= maxBatchBytes) scanner.write(chunk)
+        }
+      } catch (error) {
+        if (!(error instanceof DecompressionLimitError)) throw error
+        return tooLarge(`more than ${Math.max(size, maxBatchBytes)}`, maxBatchBytes)
+      }
+      if (size > maxBatchBytes) return tooLarge(`${size}`, maxBatchBytes)
+      scanner.end()
+      return undefined
     })
   }
 
   /** Recompresses a valid batch. If the result exceeds `maxBytes`, returns only its size. */
   recompress(batch: Buffer, type: CompressionType, maxBytes: number): Promise<Buffer | number> {
-    return this.#enqueue(async () => {
-      const payload: Buffer[] = []
-      let size = batchHeaderBytes
-      for await (const chunk of compressChunks(type, this.#chunksOf(batch))) {
-        size += chunk.length
-        if (size <= maxBytes) payload.push(chunk)
-      }
-      return size > maxBytes ? size : withCompression(readBatchHeader(batch), type, payload)
+    return this.#enqueue(batch, async (chunks) => {
+      const payload = await compressChunks(type, chunks, maxBytes)
+      if (typeof payload === 'number') return payload
+      return withCompression(readBatchHeader(batch), type, payload)
     })
   }
 
-  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+  #enqueue<T>(batch: Buffer, task: (chunks: AsyncIterable<Buffer>) => Promise<T>): Promise<T> {
     return this.#queue.run(async () => {
-      using _lease = await this.#memory.acquire('decompression', workingBytes)
-      return await task()
+      using lease = await this.#memory.acquire('decompression', workingBytes)
+      const limits = { maxHeldBytes: this.#memory.maxBatchBytes, slicer: this.#slicer }
+      const onHeld = (bytes: number) => lease.resize(Math.max(workingBytes, bytes))
+      return await task(contentChunksOf(batch, limits, onHeld))
     })
-  }
-
-  async *#chunksOf(batch: Buffer): AsyncGenerator<Buffer> {
-    let size = 0
-    for await (const output of this.#decompress(batch)) {
-      using _lease = this.#memory.charge('decompression', output.length)
-      size += output.length
-      if (size > maxDecompressedBytes) throw new DecompressionLimitError(maxDecompressedBytes)
-      for (const chunk of slicesOf(output, chunkBytes)) {
-        if (this.#slicer.shouldYield()) await this.#slicer.yield()
-        yield chunk
-      }
-    }
-  }
-
-  async *#decompress(batch: Buffer): AsyncGenerator<Buffer> {
-    const type = compressionOf(readBatchHeader(batch).attributes) ?? 'none'
-    const payload = batch.subarray(batchHeaderBytes)
-    try {
-      for (const part of compressedParts(type, payload, maxDecompressedBytes)) {
-        if (this.#slicer.shouldYield()) await this.#slicer.yield()
-        yield* part.stream?.() ?? [part.decompress(maxDecompressedBytes)]
-      }
-    } catch (error) {
-      throw decompressionError(type, error)
-    }
   }
 }
 
-async function* compressChunks(
-  type: CompressionType,
-  chunks: AsyncIterable<Buffer>,
-): AsyncGenerator<Buffer> {
-  const compressor = createCompressor(type)
-  if (!('blocksOf' in compressor)) {
-    // A failure destroys the stream, and so surfaces in the iteration.
-    yield* pipeline(chunks, compressor, () => {}) as AsyncIterable<Buffer>
-    return
-  }
-  if (compressor.header !== undefined) yield compressor.header
-  for await (const chunk of chunks) yield* compressor.blocksOf(chunk)
-  if (compressor.trailer !== undefined) yield compressor.trailer
+/** Kafka's Java producer splits a batch after this error, and sends the parts (KIP-126). */
+function tooLarge(size: string, maxBytes: number): KafkaError {
+  const remedy =
+    maxBytes < maxDecompressedBytes
+      ? `send smaller batches, or raise the broker's memory limit`
+      : 'send smaller batches'
+  return kafkaErrors.MESSAGE_TOO_LARGE.withMessage(
+    `Record batch must decompress to at most ${maxBytes} bytes, got ${size}; ${remedy}`,
+  )
 }

@@ -72,7 +72,7 @@ it('rejects a batch that recompression makes too large', async () => {
   expect((await drive(send(large('zstd')))).error.name).toBe('MESSAGE_TOO_LARGE')
 })
 
-it('rejects a batch that decompresses to more than 256 MiB', async () => {
+it('rejects a batch that decompresses to more than any broker accepts', async () => {
   const { drive, send } = await startLeader()
   // A record of 2^30 bytes, whose key has 2^29.
   const start = Buffer.from('80808080080000008080808004', 'hex')
@@ -81,7 +81,25 @@ it('rejects a batch that decompresses to more than 256 MiB', async () => {
   const blocks = Array<Buffer>(270).fill(Buffer.concat([...lz4.blocksOf(value)]))
   const frame = [lz4.header!, ...lz4.blocksOf(start), ...blocks, lz4.trailer!]
   const result = await drive(send(withCompression(readBatchHeader(small()), 'lz4', frame)))
-  expect(result.message).toContain('exceeds the limit of 268435456 bytes')
+  expect(result.error.name).toBe('MESSAGE_TOO_LARGE')
+})
+
+/** The limit of the test broker. */
+const maxBatchBytes = 64 << 20
+
+/** One record, which takes 13 bytes besides its value. */
+function batchOfSize(contentBytes: number, compression: CompressionType): Buffer {
+  const record = { key: null, value: Buffer.alloc(contentBytes - 13), headers: [], timestamp: 1n }
+  return encodeBatch([record], { compression })
+}
+
+it.each(compressionTypes)('accepts a %s batch up to the limit of the broker', async (type) => {
+  const { drive, replica, send } = await startLeader('producer', 2 * maxBatchBytes)
+  const tooLarge = await drive(send(batchOfSize(maxBatchBytes + 1, type)))
+  expect(tooLarge.error.name).toBe('MESSAGE_TOO_LARGE')
+  expect(tooLarge.message).toMatch(/at most 67108864 bytes, got 67108865; .*memory limit/)
+  replica.config = { ...replica.config, segmentBytes: 2 * maxBatchBytes }
+  expect((await drive(send(batchOfSize(maxBatchBytes, type)))).baseOffset).toBe(0n)
 })
 
 it('defers small batches once the time slice of the event-loop tick is exhausted', async () => {

@@ -68,7 +68,13 @@ function onIteration({ partitions }: TwoDisks, visit: () => void): void {
 }
 
 function cleanerOf(env: TwoDisks): CompactionTask {
-  const limits = { maxKeyBytes: 1, loadFactor: 1, bufferBytes: 1, maxBytesPerSecond: 1 }
+  const limits = {
+    maxKeyBytes: 1,
+    loadFactor: 1,
+    bufferBytes: 1,
+    maxHeldBytes: 1,
+    maxBytesPerSecond: 1,
+  }
   return new CompactionTask({
     ...env,
     logger: silentLogger,

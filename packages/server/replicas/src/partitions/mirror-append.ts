@@ -12,13 +12,13 @@ import {
   contentWithin,
   encodeMarker,
   fillerBatch,
+  maxInlineBytes,
   mirroredRecordScanner,
   producerResetMarker,
   readBatchHeader,
   validateMirroredBatches,
 } from '@naru/records'
 import type { LeaderReplica } from '@naru/replication'
-import { maxInlineBytes } from './batch-streamer.ts'
 import { type AppendInfo, appendToLog, diskFull, writableLeader } from './leader-append.ts'
 import type { LocalReplica } from './local-replica.ts'
 
@@ -35,8 +35,10 @@ export async function prepareMirroredBatches(
     const scanner = mirroredRecordScanner(header)
     try {
       const content = contentWithin(batch, header, maxInlineBytes)
-      if (content === undefined) await streamer.scan(batch, scanner)
-      else scanner.end(content)
+      const rejection = content === undefined ? await streamer.admit(batch, scanner) : undefined
+      if (rejection !== undefined)
+        return rejection.withMessage(`Offset ${header.baseOffset}: ${rejection.message}`)
+      if (content !== undefined) scanner.end(content)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       return kafkaErrors.INVALID_RECORD.withMessage(

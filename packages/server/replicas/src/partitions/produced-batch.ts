@@ -14,6 +14,7 @@ import {
   type CompressionType,
   compressionOf,
   hasLogAppendTime,
+  maxInlineBytes,
   RecordValidator,
   readBatchHeader,
   recompressBatch,
@@ -23,7 +24,6 @@ import {
   validateBatch,
 } from '@naru/records'
 import { SchemaIds } from '@naru/schema-validation'
-import { maxInlineBytes } from './batch-streamer.ts'
 import type { LocalReplica } from './local-replica.ts'
 
 export type PreparedBatch = Result<{
@@ -88,7 +88,8 @@ export async function prepareLargeBatch(
   const rules = rulesOf(replica, produceVersion)
   const validator = new RecordValidator(readBatchHeader(bytes), rules)
   try {
-    await streamer.scan(bytes, validator.scanner)
+    const rejection = await streamer.admit(bytes, validator.scanner)
+    if (rejection !== undefined) return rejection
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
     return kafkaErrors.INVALID_RECORD.withMessage(error.message)

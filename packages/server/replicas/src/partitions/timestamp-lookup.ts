@@ -2,8 +2,13 @@
 import { max, min } from '@naru/base'
 import { batchAt, batchForTimestamp, offsetOfMaxTimestamp } from '@naru/log'
 import { isError, type KafkaError, type Result } from '@naru/model'
-import { readBatchHeader, TimestampSearch, type TimestampTarget } from '@naru/records'
-import { scanBatch } from './batch-streamer.ts'
+import {
+  DecompressionLimitError,
+  readBatchHeader,
+  TimestampSearch,
+  type TimestampTarget,
+} from '@naru/records'
+import { scanBatch, unreadableBatch } from './batch-streamer.ts'
 import type { LocalReplica } from './local-replica.ts'
 import type { RemoteSearch } from './remote-log.ts'
 import {
@@ -98,10 +103,15 @@ async function search(
   replica: LocalReplica,
   batch: Buffer,
   target: TimestampTarget,
-): Promise<TimestampAndOffset> {
+): Promise<Result<TimestampAndOffset>> {
   const header = readBatchHeader(batch)
   const lookup = new TimestampSearch(header, target)
-  await scanBatch(replica, batch, lookup.scanner)
+  try {
+    await scanBatch(replica, batch, lookup.scanner)
+  } catch (error) {
+    if (!(error instanceof DecompressionLimitError)) throw error
+    return unreadableBatch(header, error)
+  }
   const { match } = lookup
   return match === undefined ? notFound : { ...match, leaderEpoch: header.leaderEpoch }
 }

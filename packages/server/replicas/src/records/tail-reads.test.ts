@@ -73,7 +73,13 @@ class TestLeader {
     if (lastStableOffset < log.logEndOffset || log.logStartOffset === log.logEndOffset) return
     log.roll()
     const job = {
-      limits: { maxKeyBytes: 1 << 16, loadFactor: 0.9, bufferBytes: 4_000, maxBytesPerSecond: 1e9 },
+      limits: {
+        maxKeyBytes: 1 << 16,
+        loadFactor: 0.9,
+        bufferBytes: 4_000,
+        maxHeldBytes: 1 << 20,
+        maxBytesPerSecond: 1e9,
+      },
       seed: Buffer.alloc(8),
       producerBatchOffsets: [],
       markerEpochs: new BigInt64Array(),

@@ -92,7 +92,7 @@ export function compactedOffsetOf({ compactedOffset, logStartOffset }: Log): big
 async function readPiece(replica: LocalReplica, request: Request): Promise<Piece> {
   const { log } = replica
   const { baseOffset: offset, witnessOffset } = request
-  const { cleanOffset, logEndOffset } = log
+  const { uniqueOffset: cleanOffset, logEndOffset } = log
   log.compactionTarget = max(log.compactionTarget, min(request.compactionTarget, logEndOffset))
   const witnessEpoch = witnessOffset < logEndOffset ? replica.epochOf(witnessOffset) : -1
   const upTo = min(request.endOffset, log.confirmedOffset)

@@ -94,7 +94,7 @@ export async function startReplica(
     recentBytes: new BatchCacheBudget(),
     admission: new AppendAdmission(clock, 5_000),
     slicer,
-    streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
+    streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock, 64 << 20)),
     clusterTime: trustedTime(clock),
     rejections: new Rejections(clock),
     follow: (replica: FollowerReplica) => {

@@ -36,6 +36,7 @@ export class TestLog {
   directory!: LogDirectory
   log!: Log
   hasLaggingReplica = false
+  isClockConfirmed = true
 
   private constructor(clock: SimulatedClock) {
     this.clock = clock
@@ -90,6 +91,9 @@ export class TestLog {
       log,
       directory,
       isOnline: true,
+      deps: {
+        clusterTime: { expiryTimeMs: () => (this.isClockConfirmed ? clock.now() : -Infinity) },
+      },
       config: { compaction: { ...defaults, ...policy } },
       open: async () => {},
       readable: () => ({ isLeader: true, lastStableOffset: this.lastStableOffset() }),
@@ -114,6 +118,7 @@ export class TestLog {
           maxKeyBytes: 1 << 20,
           loadFactor: 0.9,
           bufferBytes: 4_000,
+          maxHeldBytes: 1 << 20,
           maxBytesPerSecond: 1e9,
         },
       }),

@@ -284,7 +284,7 @@ export class TwoDisks {
       recentBytes: new BatchCacheBudget(),
       admission: new AppendAdmission(clock, 5_000),
       slicer,
-      streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock)),
+      streamer: new BatchStreamer(slicer, new MemoryPool(1 << 20, clock, 64 << 20)),
       clusterTime: trustedTime(clock),
       rejections: new Rejections(clock),
       isTrusted: () => true,

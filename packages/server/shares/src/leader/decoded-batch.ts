@@ -6,12 +6,11 @@ import {
   compressionOf,
   contentWithin,
   DecompressionLimitError,
+  maxInlineBytes,
   RecordIndex,
 } from '@naru/records'
 import type { LocalReplica } from '@naru/replicas'
 
-/** Batches that decompress to more are streamed, which yields to the event loop. */
-const maxInlineBytes = 2 << 20
 /** A larger batch is scanned as a stream for each fetch, and is sent whole. */
 const maxContentBytes = 8 << 20
 const deliverAtKey = Buffer.from(deliverAtHeader)

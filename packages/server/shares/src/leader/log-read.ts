@@ -8,8 +8,14 @@
 import { DecodeError, max } from '@naru/base'
 import { AbortedBatches } from '@naru/log'
 import { kafkaErrors, type Result } from '@naru/model'
-import { batchesOf, isControl, readBatchHeader, type TransactionRange } from '@naru/records'
-import { type LocalReplica, scanBatch } from '@naru/replicas'
+import {
+  batchesOf,
+  DecompressionLimitError,
+  isControl,
+  readBatchHeader,
+  type TransactionRange,
+} from '@naru/records'
+import { type LocalReplica, scanBatch, unreadableBatch } from '@naru/replicas'
 import type { LogRead, RecordRun, SharePartition } from '@naru/share-partition'
 import { DecodedBatch } from './decoded-batch.ts'
 import { type DeliveryFields, DeliveryScanner } from './delivery-scanner.ts'
@@ -48,6 +54,7 @@ export async function describeBatches(
         read.runs.length = runCount
         read.endOffset = max(options.fromOffset, baseOffset)
         if (baseOffset > options.fromOffset) break
+        if (error instanceof DecompressionLimitError) return unreadableBatch(header, error)
         const message = `The batch at offset ${baseOffset} is corrupt: ${error.message}`
         return kafkaErrors.CORRUPT_MESSAGE.withMessage(message)
       }

@@ -32,6 +32,20 @@ export const compactionMutations: readonly Mutation[] = [
     detectedBy: compactionTests,
   },
   {
+    rule: 'tombstones are retained behind a skipped batch',
+    file: compaction('log-compactor'),
+    from: '!mayDeleteSkipped && ',
+    to: '',
+    detectedBy: compactionTests,
+  },
+  {
+    rule: 'a restart compacts a skipped batch against all later records',
+    file: 'packages/server/log/src/truncation.ts',
+    from: 'uniqueOffset: cleanOffset',
+    to: 'cleanOffset',
+    detectedBy: compactionTests,
+  },
+  {
     rule: 'a removed replica counts as out of sync until its log is deleted',
     file: 'packages/server/replicas/src/partitions/partitions.ts',
     from: 'state.removedReplicas.some((nodeId) => brokers.has(nodeId))',
