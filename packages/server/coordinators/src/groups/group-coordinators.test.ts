@@ -49,6 +49,7 @@ function elect(
   clock: SimulatedClock,
   overrides = {},
   metadata = new TestCluster(1),
+  lease = { isValid: true },
 ): GroupCoordinators {
   const replica = {
     topic: offsetsTopic,
@@ -60,7 +61,9 @@ function elect(
   }
   const groups = new GroupCoordinators({
     metadata,
-    partitions: { getTrustedLeader: () => replica },
+    partitions: {
+      getTrustedLeader: () => (lease.isValid ? replica : kafkaErrors.NOT_LEADER_OR_FOLLOWER),
+    },
     topic: { name: offsetsTopic, partitionFor: () => 0, image: { partitions: [replica] } },
     storage: memoryStorage(clock),
     settings: defaultGroupSettings,
@@ -84,6 +87,14 @@ it('reloads a coordinator after an exception, and refuses listings until then', 
   expect(await groups.list(() => true)).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
   await clock.drive(clock.sleep(1_000))
   expect(await list()).toEqual([])
+})
+
+it('refuses a listing without a lease, instead of omitting its groups', async () => {
+  const lease = { isValid: false }
+  const groups = elect(new SimulatedClock(), {}, new TestCluster(1), lease)
+  expect(await groups.list(() => true)).toBe(kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS)
+  lease.isValid = true
+  expect(await groups.list(() => true)).toEqual([])
 })
 
 it('counts a partition as failed until it has loaded again', async () => {

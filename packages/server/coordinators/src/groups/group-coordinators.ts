@@ -167,12 +167,11 @@ export class GroupCoordinators {
         ({ id, summary }) => ({ groupId: id, ...summary, state: 'Empty' }),
         select,
       )
-      if (listed === undefined) continue
-      if (!isError(listed)) lists.push(listed)
-      else if (!isError(listed, kafkaErrors.NOT_COORDINATOR)) return listed
-      // Unless leadership has moved, the coordinator has failed, and no broker lists its groups.
-      else if (await this.#host.getRuntime(partition))
-        return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
+      const result = listed ?? kafkaErrors.NOT_COORDINATOR
+      if (!isError(result)) lists.push(result)
+      else if (!isError(result, kafkaErrors.NOT_COORDINATOR)) return result
+      // The coordinator has failed or has no lease. No other broker is known to list its groups.
+      else if (this.#host.shards.has(partition)) return kafkaErrors.COORDINATOR_LOAD_IN_PROGRESS
     }
     return ([] as L[]).concat(...lists)
   }
