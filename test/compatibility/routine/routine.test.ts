@@ -7,7 +7,6 @@ import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import { type Client, connect, NaruError } from '@naru/client'
 import { SeededRandom } from '@naru/fakes'
-import { autoDemotionKey } from '@naru/model'
 import { fetchClusterState, healthChecks, healthSummary, overallStatus } from '@naru/monitoring'
 import { failoverErrors } from '@naru/protocol'
 import { expect, it, onTestFailed } from 'vitest'
@@ -32,9 +31,6 @@ const settings = {
   ...smallInternalTopics,
   // Otherwise the clients would recreate deleted topics, without their configs.
   'auto.create.topics.enable': 'false',
-  // A broker that a busy machine delays must not be taken for a failed one.
-  'broker.session.timeout.ms': '60000',
-  'replica.lag.time.max.ms': '60000',
   'group.consumer.heartbeat.interval.ms': '500',
   'group.consumer.min.heartbeat.interval.ms': '500',
   // Background tasks run often, so that the operations interrupt them.
@@ -69,8 +65,6 @@ const librdkafkaErrors = [
   // Its own errors, such as that of a closed connection, begin with an underscore.
   /^_(?!FATAL)/,
   /^UNKNOWN_TOPIC/,
-  // It does not retry an OffsetFetch if the assignment has changed since the request.
-  /^NOT_COORDINATOR Failed to fetch committed offsets/,
 ]
 
 /** The metrics of the alerts that report a loss. The other alerts wait for a condition to last. */
@@ -150,7 +144,6 @@ it.runIf(await hasPythonClients())(`routine work is no failure (seed ${seed})`, 
     }
   }
   await untilHealthy(cluster, client)
-  await client.admin.configs.alter({ kind: 'broker', name: '' }, { [autoDemotionKey]: 'false' })
   await operations.createLastingTopic()
 
   await using rawClients = new RawClients(cluster.brokers, random.split())
