@@ -170,6 +170,9 @@ class ClusterSimulation {
     // Replaced disks must have been removed from the voter set.
     if (!leader.view?.last?.voters.every((voter) => keys.includes(voter))) return false
     if (committedMetadata.image.pendingVoters.size > 0) return false
+    // A recovering voter cannot vote, so the quorum would not survive the next kill.
+    const voters = leader.view.last.voters
+    if (nodes.some(({ disk }) => disk.isRecovering && voters.includes(disk.key))) return false
     // A broker that is shutting down counts as offline.
     if (incarnations.some(({ isStopping }) => isStopping)) return false
     if (!hasAllLeaders(committedMetadata.image)) return false
