@@ -98,7 +98,10 @@ export class SimulatedNetwork {
   }
 
   /** Starts a process, powering on the host if needed. A host runs one process at a time. */
-  start(name: string, skewMs = 0): { process: SimulatedProcess; network: MessageNetwork } {
+  start(
+    name: string,
+    skewMs: number | (() => number) = 0,
+  ): { process: SimulatedProcess; network: MessageNetwork } {
     const host = this.#getOrCreateHost(name)
     if (host.process !== undefined) throw new Error(`Host ${name} is already running a process`)
     if (host.isPoweredOff) this.powerOn(name)

@@ -13,17 +13,17 @@ interface PendingTimer {
 
 export class SimulatedProcess implements Clock {
   readonly #clock: Clock
-  readonly #skewMs: number
+  readonly #skewMs: () => number
   readonly #pending = new Set<PendingTimer>()
   /** Timers that expired while the process was stopped. */
   #due: PendingTimer[] = []
   #state: 'running' | 'stopped' | 'dead' = 'running'
   #eventCount = 0
 
-  /** `skewMs` is the offset of the process's wall clock. */
-  constructor(clock: Clock, skewMs = 0) {
+  /** `skewMs` is the offset of the process's wall clock, which may vary. */
+  constructor(clock: Clock, skewMs: number | (() => number) = 0) {
     this.#clock = clock
-    this.#skewMs = skewMs
+    this.#skewMs = typeof skewMs === 'number' ? () => skewMs : skewMs
   }
 
   get state(): 'running' | 'stopped' | 'dead' {
@@ -45,7 +45,7 @@ export class SimulatedProcess implements Clock {
   }
 
   now(): number {
-    return this.#clock.now() + this.#skewMs
+    return this.#clock.now() + this.#skewMs()
   }
 
   monotonic(): number {

@@ -4,6 +4,7 @@ import { simulateBitFlips } from './bit-flips/bit-flip-simulation.ts'
 import { simulateBusyDisks, simulateSlowBusyDisk } from './busy-disks/busy-disk-simulation.ts'
 import { simulateBusyLinks } from './busy-links/busy-link-simulation.ts'
 import { simulateClient } from './client/client-simulation.ts'
+import { simulateClocks } from './clocks/clock-simulation.ts'
 import { simulateCluster } from './cluster/cluster-simulation.ts'
 import { simulateDisasters } from './disasters/disaster-simulation.ts'
 import { simulateGroups } from './groups/group-simulation.ts'
@@ -48,6 +49,7 @@ export const components: ReadonlyMap<string, Simulation> = new Map([
   ['busy-links', simulateBusyLinks],
   ['client', simulateApplications],
   ['client-failover', simulateClient],
+  ['clocks', simulateClocks],
   ['cluster', simulateCluster],
   ['controllers', simulateDedicatedControllers],
   ['disasters', simulateDisasters],

@@ -17,6 +17,7 @@ import { type ClusterOptions, type DiskFaults, randomClusterOptions } from './cl
 import { CommittedMetadata } from './committed-metadata.ts'
 import { type ArchivedEntry, LogArchive } from './log-archive.ts'
 import { forbiddenEvents, raftEvents } from './log-events.ts'
+import type { MachineClock } from './machine-clock.ts'
 import { MetadataOnlyBroker } from './metadata-only-broker.ts'
 import type { RaftDisk } from './raft-disk.ts'
 import { VoterExpectations } from './voter-expectations.ts'
@@ -38,6 +39,8 @@ export class SimulatedCluster implements NodeEnvironment {
   readonly disks = new Map<string, RaftDisk>()
   /** Maps each replica whose disk was replaced to its node. */
   readonly replaced = new Map<string, ClusterNode>()
+  /** A node without one gets a fixed skew at each start. */
+  readonly machineClocks = new Map<ClusterNode, MachineClock>()
   readonly expectedVoters = new VoterExpectations()
   disk: DiskFaults
   events = 0
@@ -139,7 +142,10 @@ export class SimulatedCluster implements NodeEnvironment {
     if (node.incarnation !== undefined) return
     const { skewMs } = this.options
     const skew = skewMs === 0 ? 0 : this.random.below(2 * skewMs) - skewMs
-    const { process, network } = this.network.start(node.host, skew)
+    const { process, network } = this.network.start(
+      node.host,
+      this.machineClocks.get(node)?.skewMs ?? skew,
+    )
     node.start(process, network, this)
   }
 

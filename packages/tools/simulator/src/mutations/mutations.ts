@@ -1,4 +1,5 @@
 import { groupCheckpointMutations, transactionCheckpointMutations } from './checkpoints.ts'
+import { clockMutations } from './clocks.ts'
 import { clusterMutations } from './cluster.ts'
 import { clusterRestoreMutations, simulatedRestoreMutations } from './cluster-restore.ts'
 import { compactionMutations } from './compaction.ts'
@@ -21,6 +22,7 @@ import { transactionMutations } from './transactions.ts'
 
 /** Mutations by the component whose simulation should detect them. */
 export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
+  ['clocks', clockMutations],
   ['cluster', clusterMutations],
   ['groups', [...groupMutations, ...groupCheckpointMutations]],
   ['log', [...logMutations, ...compactionMutations, ...retentionMutations]],

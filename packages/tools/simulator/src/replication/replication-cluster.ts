@@ -341,7 +341,7 @@ export class ReplicationCluster extends SimulatedCluster implements BrokerEnviro
 
   #makeMachine(node: ClusterNode): Machine {
     const clock = {
-      now: () => this.clock.now(),
+      now: () => this.clock.now() + (this.machineClocks.get(node)?.skewMs() ?? 0),
       setTimer: (delayMs: number, callback: () => void) =>
         node.incarnation?.process.setTimer(delayMs, callback) ?? { cancel() {} },
       clear() {},
