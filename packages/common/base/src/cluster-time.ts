@@ -23,7 +23,7 @@ export interface ClusterTime {
    * old, unless the other brokers confirm this broker's clock.
    */
   expiryTimeMs(): number
-  /** The range of the clocks that may be right. A client's timestamp is judged by the nearer end. */
+  /** The range of the clocks that may be right, by which a client's timestamp is judged. */
   plausibleTimes(): { readonly earliestMs: number; readonly latestMs: number }
 }
 

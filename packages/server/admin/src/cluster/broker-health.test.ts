@@ -160,6 +160,29 @@ describe('readiness()', () => {
     expect(health.catchUp().status).toBe('isolated')
   })
 
+  it('fails with a wrong clock, but only warns if the clocks have no majority', () => {
+    register(false)
+    join()
+    const measure = (hasMajority: boolean, ...aheadMs: number[]) => {
+      const clocks = aheadMs.map((aheadMs, index) => ({ nodeId: index + 1, aheadMs }))
+      const clock = { dispute: { hasMajority, clocks }, isOutvoted: hasMajority, skewMs: 0 }
+      health.measurements = { disks: [], unreachablePeers: [], clock }
+      return health.readiness()
+    }
+    expect(measure(true, -8 * 86_400_000)).toEqual({
+      isHealthy: false,
+      status: 'wrong-clock',
+      reasons: [
+        expect.stringContaining("Broker 1 has a clock that is 8 days behind the majority's"),
+      ],
+    })
+    expect(measure(false, 0, 7_200_000)).toEqual({
+      isHealthy: true,
+      status: 'degraded',
+      reasons: [expect.stringContaining('compared with broker 1, broker 2 is 2 hours ahead')],
+    })
+  })
+
   it('reports recovery progress and the estimated remaining time', () => {
     expect(health.readiness()).toMatchObject({ isHealthy: false, status: 'starting' })
     health.stage = 'recovering'
