@@ -20,6 +20,8 @@ export class ClockCluster extends ReplicationCluster {
   readonly errorsMs = new Map<ClusterNode, number>()
   /** Whether any clock has been wrong and behind. */
   hasLagged = false
+  /** The true times at which the machines woke up. */
+  readonly wakeTimesMs: number[] = []
   onDeletion: (logName: string, startOffset: bigint, nodeId: number) => void = () => {}
   hasWarned = false
   #sleptMs = 0
@@ -58,6 +60,7 @@ export class ClockCluster extends ReplicationCluster {
   /** Time passes while all machines are suspended, which stops their monotonic clocks. */
   sleep(durationMs: number): void {
     this.#sleptMs += durationMs
+    this.wakeTimesMs.push(this.trueTimeMs)
     for (const clock of this.machineClocks.values()) clock.offsetMs += durationMs
   }
 

@@ -127,7 +127,7 @@ class ClockSimulation implements ClusterSimulation {
   }
 
   #kill(node: ClusterNode): void {
-    this.workload.allowsLateDates = true
+    this.workload.hasRestarted = true
     this.cluster.kill(node, { isPowerLost: false })
   }
 

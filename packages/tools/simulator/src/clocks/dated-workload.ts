@@ -30,8 +30,8 @@ interface Written {
 }
 
 export class DatedWorkload implements Workload {
-  /** A broker that restarts without a majority prefers a late date to an early one. */
-  allowsLateDates = false
+  /** Whether a broker has lost its knowledge of the majority's time. It may then date late. */
+  hasRestarted = false
   readonly #cluster: ClockCluster
   readonly #random: SeededRandom
   /** The acknowledged records that still exist, by log name. */
@@ -160,7 +160,7 @@ export class DatedWorkload implements Workload {
   }
 
   #checkDate(topic: Topic, timestampMs: number, bornMs: number): void {
-    const latestMs = this.allowsLateDates ? Infinity : this.#cluster.trueTimeMs + slackMs
+    const latestMs = this.hasRestarted ? Infinity : this.#cluster.trueTimeMs + slackMs
     checkInvariant(
       timestampMs >= bornMs - slackMs && timestampMs <= latestMs,
       'no record is dated by a wrong clock',
@@ -170,13 +170,10 @@ export class DatedWorkload implements Workload {
 
   #checkDeletion(logName: string, startOffset: bigint, nodeId: number): void {
     const records = this.#retained.get(logName) ?? []
-    // A known limit (docs/reference/DATA-LOSS.md): the kernel dates records without a timestamp,
-    // through the modification time of their file.
-    const isExempt = logName === 'nobody-0' && this.#cluster.hasLagged
     for (const { offset, bornMs } of records.filter((record) => record.offset < startOffset)) {
       const ageMs = this.#cluster.trueTimeMs - bornMs
       checkInvariant(
-        isExempt || ageMs >= retentionMs - slackMs,
+        ageMs >= retentionMs - slackMs || (logName === 'nobody-0' && this.#mayBeMisdated(bornMs)),
         'no record is deleted early',
         () => `broker ${nodeId} deleted offset ${offset} of ${logName} at the age of ${ageMs} ms`,
       )
@@ -185,6 +182,16 @@ export class DatedWorkload implements Workload {
       logName,
       records.filter(({ offset }) => offset >= startOffset),
     )
+  }
+
+  /**
+   * The limits for records without a timestamp, as in docs/guides/CLUSTER.md. Their date is that of
+   * their segment's last write, which a broker can neither refuse nor always correct.
+   */
+  #mayBeMisdated(bornMs: number): boolean {
+    const { hasLagged, wakeTimesMs } = this.#cluster
+    const isAfterWake = wakeTimesMs.some((ms) => bornMs >= ms && bornMs < ms + 1_000)
+    return isAfterWake || (hasLagged && this.hasRestarted)
   }
 
   #guard(check: () => void): void {
