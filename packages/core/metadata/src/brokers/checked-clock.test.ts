@@ -94,7 +94,7 @@ const rightMajority = fc.integer({ min: 1, max: 3 }).chain((count) =>
 )
 
 describe('with a majority of right clocks', () => {
-  it('no order of heartbeats, jumps, restarts and failovers moves the expiry time ahead', () => {
+  it('no order of heartbeats, jumps, restarts and failovers moves the expiry time ahead', async () => {
     const event = fc.record({
       kind: fc.constantFrom('beat', 'beat', 'beat', 'jump', 'restart', 'fence', 'fail over'),
       index: fc.nat(),
@@ -102,7 +102,7 @@ describe('with a majority of right clocks', () => {
       afterMs: fc.constantFrom(0, 200, 3_000),
     })
     const events = fc.array(event, { maxLength: 80, size: 'max' })
-    fc.assert(
+    await fc.assert(
       fc.property(rightMajority, events, ({ wrong, right }, events) => {
         const cluster = new Cluster(...wrong, ...right)
         for (const { kind, index, skewMs, afterMs } of events) {
@@ -122,8 +122,8 @@ describe('with a majority of right clocks', () => {
     )
   })
 
-  it('exactly the wrong ones are outvoted, and tell a right time where they must', () => {
-    fc.assert(
+  it('exactly the wrong ones are outvoted, and tell a right time where they must', async () => {
+    await fc.assert(
       fc.property(rightMajority, ({ wrong, right }) => {
         fc.pre(wrong.every((ms) => right.every((other) => Math.abs(ms - other) > toleranceMs)))
         const { brokers, nowMs } = new Cluster(...wrong, ...right).run()
@@ -179,8 +179,8 @@ describe('with a majority of right clocks', () => {
   })
 })
 
-it('clocks that jump together raise no dispute, and date no record with the old time', () => {
-  fc.assert(
+it('clocks that jump together raise no dispute, and date no record with the old time', async () => {
+  await fc.assert(
     fc.property(fc.array(rightSkew, { minLength: 1, maxLength: 5 }), wrongSkew, (skews, jumpMs) => {
       fc.pre(Math.abs(jumpMs) >= dayMs)
       const cluster = new Cluster(...skews).run()

@@ -45,7 +45,6 @@ export interface ReplicaOverrides {
   readonly queues?: () => QueuePositions | undefined
   readonly isHeld?: () => boolean
   readonly loadBackup?: () => Promise<void> | undefined
-  readonly clusterTime?: ClusterTime
   readonly producerLimit?: ProducerLimit
   readonly clusterTime?: ClusterTime
   /** By topic config name. */
