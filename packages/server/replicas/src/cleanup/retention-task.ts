@@ -248,7 +248,11 @@ export class RetentionTask {
     if (replica.isTiered !== isTiered || replica.leader !== leader) return
     // The disk has the only copy of what is not uploaded (T4, docs/internals/TIERED-STORAGE.md).
     const uploadedOffset = isTiered ? (replica.remoteLog?.range?.endOffset ?? 0n) : undefined
-    const highWatermark = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
+    const deletable = min(leader.highWatermark, uploadedOffset ?? leader.highWatermark)
+    const isShortOfSpace = (replica.directory.reserve?.shortfallBytes ?? 0) > 0
+    const highWatermark = isShortOfSpace
+      ? deletable
+      : leader.holds.limit(deletable, this.#options.clock.monotonic())
     const startFor = (unfinishedOffset?: bigint) => {
       if (replica.isTiered !== isTiered || replica.leader !== leader) return 0n
       const start = expiredOffset(segments, policy(), { nowMs, highWatermark, unfinishedOffset })
