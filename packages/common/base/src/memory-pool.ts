@@ -58,7 +58,7 @@ interface Account {
  */
 export class MemoryPool {
   readonly capacityBytes: number
-  /** The decompressed size of the largest batch that the broker accepts. May exceed the capacity. */
+  /** The decompressed size of the largest batch that the broker accepts. */
   readonly maxBatchBytes: number
   /** Called when the memory of an unusually large batch has become garbage. */
   onLargeRelease: (() => void) | undefined

@@ -29,8 +29,8 @@ export interface RecordFilter {
 }
 
 /**
- * The most that a delete horizon adds to the content of a batch. It lengthens the timestamp delta of
- * each of up to a million records.
+ * The most that a delete horizon adds to the content of a batch. It lengthens the timestamp delta
+ * of each of up to a million records.
  */
 export const maxHorizonGrowthBytes = 8 << 20
 

@@ -48,7 +48,7 @@ export class Log {
   #replacementCount = 0
   /** The first dirty offset. The log is fully compacted below it, except for skipped batches. */
   cleanOffset: bigint
-  /** The first batch that compaction has skipped since the log was opened, and `cleanOffset` then. */
+  /** The first batch that compaction has skipped in this process, and `cleanOffset` then. */
   skippedBatch: (SkippedBatch & { readonly cleanOffset: bigint }) | undefined
   /**
    * Compaction may have removed records below this offset. Truncating below it could drop the only

@@ -10,8 +10,8 @@ import type { ReadBudget } from '@naru/client/internal'
 
 const slotCount = 2
 /**
- * A long poll, or a request to a failed broker, gives up its slot after this time. A wait for memory
- * does not, so that healthy streams find that queue short.
+ * A long poll, or a request to a failed broker, gives up its slot after this time. A wait for
+ * memory does not, so that healthy streams find that queue short.
  */
 const maxHoldMs = 20
 
