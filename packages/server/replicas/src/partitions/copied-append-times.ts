@@ -12,7 +12,7 @@ import { type BrokerOperations, defineOperation } from '@naru/rpc/operations'
 import { storageError } from '../storage-error.ts'
 
 const leaderTimes = struct({
-  /** The leader epoch of the last record, which tells whether a copy has the same ones (KIP-101). */
+  /** The leader epoch of the last record. It tells whether a copy has the same ones (KIP-101). */
   lastEpoch: int32,
   /** Empty unless the broker leads the partition. */
   segments: array(struct({ endOffset: int64, appendedMs: int64 })),
