@@ -149,6 +149,12 @@ it.each([
   expect(test.manifest.extents.map(({ endOffset }) => endOffset)).toEqual(expected)
 })
 
+it('keeps the time at which the merged records were first uploaded', async () => {
+  const test = new Backlog(40)
+  await test.run(await test.elect(), 5_000)
+  expect(test.manifest.extents.map(({ uploadedMs }) => uploadedMs)).toEqual([0n, 0n])
+})
+
 it('merges nothing while uploads are disabled', async () => {
   const test = new Backlog(40)
   await test.run(await test.elect({ 'remote.log.copy.disable': true }), 5_000)

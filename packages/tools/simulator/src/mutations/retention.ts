@@ -76,7 +76,7 @@ export const retentionMutations: readonly Mutation[] = [
     file: tiering('leader/merger'),
     from: '...extent, retainedFromMs, uploadedMs',
     to: '...extent, retainedFromMs',
-    detectedBy: storeTests,
+    detectedBy: tiering('leader/merger.test'),
   },
   {
     rule: 'local retention needs a confirmed clock',
