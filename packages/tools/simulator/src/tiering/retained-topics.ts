@@ -18,7 +18,7 @@ export function changeDeleteDelay(random: SeededRandom): Command {
 
 /** Erases the topics that would outlast the run. The others must expire by themselves. */
 export function eraseLongRetained(cluster: ReplicationCluster, random: SeededRandom): void {
-  // A deadline is a wall-clock time, which the slowest broker may reach an hour late.
+  // A deadline is a wall-clock time, which the slowest broker may reach minutes late.
   const slowestNowMs = cluster.clock.now() - cluster.options.skewMs
   for (const { remoteLogId, retained } of retainedLogs(cluster.committedMetadata.image))
     if (retained.expiresAtMs > slowestNowMs + maxWaitMs)

@@ -1,4 +1,5 @@
 import type { SeededRandom } from '@naru/fakes'
+import type { ClusterOptions } from '../cluster/cluster-options.ts'
 import { MoveWorkload } from '../moves/move-workload.ts'
 import type { ReplicationCluster } from '../replication/replication-cluster.ts'
 import {
@@ -39,12 +40,18 @@ export async function simulateTiering(seed: number) {
     workload = new TieringWorkload(cluster, createInner(cluster))
     return workload
   }
-  const summary = await simulateWorkload(create, seed, { ...options, data })
+  const cluster = (random: SeededRandom) => withAgreeingClocks(options.cluster(random))
+  const summary = await simulateWorkload(create, seed, { cluster, data })
   return { ...summary, coverage: workload?.coverage ?? [] }
 }
 
 function clusterOptions(random: SeededRandom) {
   return { ...randomFailoverOptions(random), faultPhaseMs: random.pick([2_000, 3_000, 4_000]) }
+}
+
+/** Objects must expire by the end of a run, and none does without a majority of clocks. */
+function withAgreeingClocks(options: ClusterOptions): ClusterOptions {
+  return { ...options, skewMs: Math.min(options.skewMs, 120_000) }
 }
 
 function withTiering(options: ReplicationOptions, random: SeededRandom): ReplicationOptions {
