@@ -160,7 +160,7 @@ class ClockSimulation implements ClusterSimulation {
     workload.finish()
     for (const node of this.#suspects) cluster.setError(node, 0)
     await this.#runFor(1_000)
-    // Late dates may be as far ahead as any clock.
+    // Late dates may be ahead by the largest error.
     this.#record('the clocks are right, and all records expire')
     cluster.sleep(2 * retentionMs + Math.max(...errorsMs))
     await this.#expect('expired records are deleted', () => [...workload.problems()].length === 0)

@@ -63,6 +63,8 @@ export function randomFailoverOptions(random: SeededRandom): ClusterOptions {
     liveness: { sessionTimeoutMs: random.pick([600, 1_000, 2_000]) },
     network: { ...base.network, delayMs: Math.min(base.network.delayMs, 10) },
     disk: { ...base.disk, slowMs: Math.min(base.disk.slowMs, 500), failChance: 0 },
+    // Clocks without a majority would suspend all expiry. The `clocks` simulation has wrong ones.
+    skewMs: Math.min(base.skewMs, 120_000),
     imageCheckInterval: 5,
   }
 }
