@@ -96,12 +96,12 @@ it.each([
   },
 )
 
-it('expires by age exactly the leading segments whose every counted time is old', () => {
+it('expires by age exactly the leading segments whose every counted time is old', async () => {
   const time = fc.nat(100)
   const times = fc.array(fc.tuple(time, time), { minLength: 1, maxLength: 6 })
   const clock = fc.oneof(fc.nat(200), fc.constant(-Infinity))
-  fc.assert(
-    fc.property(times, time, clock, fc.boolean(), (all, retentionMs, nowMs, flag) => {
+  await fc.assert(
+    fc.asyncProperty(times, time, clock, fc.boolean(), async (all, retentionMs, nowMs, flag) => {
       const log = all.map(([stampMs, appendedMs], at) => ({ ...segment(at, stampMs), appendedMs }))
       const policy = { retentionMs, retentionBytes: -1, countsFromAppend: flag }
       const isOld = all.map((pair) =>
