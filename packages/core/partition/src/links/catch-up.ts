@@ -10,6 +10,8 @@
  */
 
 const creditPerCopiedByte = 2 / 3
+/** A copy is urgent unless it is this many times faster than the writes. */
+const urgencyFactor = 8
 
 export class CatchUp {
   /** When a batch last had to wait for credit. */
@@ -17,10 +19,11 @@ export class CatchUp {
   readonly #burstBytes: number
   readonly #memoryMs: number
   #creditBytes: number
-  /** As of `#updatedMs`. The sums decay exponentially over `#memoryMs`. */
+  /** As of `#earnedMs`. The sum decays exponentially over `#memoryMs`. */
   #earnedBytes = 0
-  #spentBytes = 0
-  #updatedMs = 0
+  #earnedMs = 0
+  /** How much more must be copied to outpace the writes so far. */
+  #urgentBytes = 0
 
   constructor(burstBytes: number, memoryMs: number) {
     this.#burstBytes = burstBytes
@@ -30,13 +33,14 @@ export class CatchUp {
 
   /** The bytes per millisecond that the copy allows producers. */
   speed(nowMs: number): number {
-    this.#decay(nowMs)
-    return this.#earnedBytes / this.#memoryMs
+    return (
+      (this.#earnedBytes * Math.exp((this.#earnedMs - nowMs) / this.#memoryMs)) / this.#memoryMs
+    )
   }
 
-  /** Whether producers use a third of their credit, so that the copy needs more of its link. */
+  /** Whether the copy needs more of its link, because its partitions grow quickly. */
   get isUrgent(): boolean {
-    return !this.allows() || 3 * this.#spentBytes > this.#earnedBytes
+    return this.#urgentBytes > 0
   }
 
   /** Whether the credit suffices for a batch. One above `burstBytes` leaves a debt. */
@@ -45,23 +49,17 @@ export class CatchUp {
   }
 
   /** A batch that did not wait for credit adds no debt, which would stop producers later. */
-  charge(bytes: number, nowMs: number): void {
-    this.#decay(nowMs)
-    this.#spentBytes += bytes
+  charge(bytes: number): void {
     this.#creditBytes = Math.max(this.#creditBytes, Math.min(bytes, this.#burstBytes)) - bytes
+    this.#urgentBytes = Math.min(this.#urgentBytes, urgencyFactor * this.#burstBytes)
+    this.#urgentBytes += urgencyFactor * bytes
   }
 
   onCopied(bytes: number, nowMs: number): void {
-    this.#decay(nowMs)
     const earned = bytes * creditPerCopiedByte
-    this.#earnedBytes += earned
+    this.#earnedBytes = this.speed(nowMs) * this.#memoryMs + earned
+    this.#earnedMs = nowMs
     this.#creditBytes = Math.min(this.#creditBytes + earned, this.#burstBytes + this.#earnedBytes)
-  }
-
-  #decay(nowMs: number): void {
-    const weight = Math.exp((this.#updatedMs - nowMs) / this.#memoryMs)
-    this.#updatedMs = nowMs
-    this.#earnedBytes *= weight
-    this.#spentBytes *= weight
+    this.#urgentBytes = Math.max(0, this.#urgentBytes - bytes)
   }
 }

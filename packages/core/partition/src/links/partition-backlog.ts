@@ -102,7 +102,7 @@ export class PartitionBacklog {
   reserve(bytes: number, admittedMs: number): Reservation {
     const followers = this.#followers
     for (const { link } of followers) link.charge(this.topicId, bytes, admittedMs)
-    for (const catchUp of this.#catchUps()) catchUp.charge(bytes, admittedMs)
+    for (const catchUp of this.#catchUps()) catchUp.charge(bytes)
     return {
       // No follower has to acknowledge offset 0, so a rejected batch is released at once.
       settle: (endOffset = 0n) => {
