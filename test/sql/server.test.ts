@@ -485,7 +485,20 @@ describe('persistent queries', () => {
     await expect
       .poll(() => queryRows(server, logged), poll)
       .toEqual([[expect.stringContaining('beyond the retention.ms of BRIEF_ANNALS')]])
-    for (const name of ['kept', 'brief'])
+    const brokers = { kind: 'broker', name: '' } as const
+    await using cleanup = new AsyncDisposableStack()
+    cleanup.defer(() => client.admin.configs.alter(brokers, { 'log.retention.ms': undefined }))
+    await client.admin.alterTopicConfigs('annals', { 'retention.ms': '-1' })
+    await client.admin.configs.alter(brokers, { 'log.retention.ms': '604800000' })
+    const [lifted] = await executeSql(
+      server,
+      'CREATE STREAM lifted_annals AS SELECT * FROM annals;',
+    )
+    expect(JSON.stringify(lifted.warnings)).toMatch(/without a time limit.*2021-01-01/)
+    expect(await client.admin.describeTopicConfigs('LIFTED_ANNALS')).toContainEqual(
+      expect.objectContaining({ name: 'retention.ms', value: '-1' }),
+    )
+    for (const name of ['kept', 'brief', 'lifted'])
       await executeSql(server, `DROP STREAM ${name}_annals DELETE TOPIC;`)
   })
 

@@ -26,6 +26,7 @@ import {
   startProperty,
 } from './query-start.ts'
 import { schemasToRegister } from './registry-schemas.ts'
+import { withReplayRetention } from './replay-retention.ts'
 import * as rules from './source-rules.ts'
 import { planUpgrade } from './upgrade.ts'
 import { formatOf, sinkProperties, WithClause, withWrapping } from './with-clause.ts'
@@ -64,7 +65,9 @@ export async function planCreateAsSelect(
   if (upgraded === undefined) checkPaused(current, clause)
   const defaults = { ...sourceTopic, retentionMs: statement.query.window?.retentionMs }
   const topic = await environment.describeTopic(sink.topic)
-  const createTopic = rules.topicToCreate(sink, clause, topic, defaults)
+  const declared = rules.topicToCreate(sink, clause, topic, defaults)
+  const replay = await withReplayRetention(declared, plan.sources, start, environment)
+  const createTopic = replay.topic
   const partitions = (topic ?? createTopic)?.partitions ?? 1
   if (running === undefined) checkDelay(sink, delayMs, catalog, environment.functions)
   const order = running
@@ -97,6 +100,7 @@ export async function planCreateAsSelect(
       ...(running || start ? [] : await repeatedRowWarnings(sink, environment)),
       ...(running || start ? [] : await ignoredRowWarnings(plan, environment)),
       ...warnings,
+      ...replay.warnings,
     ],
     command: { sources: [[sink.name, source]], queries: [[query.id, query], ...terminated] },
     queryId: query.id,

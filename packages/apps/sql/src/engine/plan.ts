@@ -1,5 +1,6 @@
 import type { Schema, SchemaRegistryClient } from '@naru/serdes'
 import type { Command, Properties } from '../catalog/catalog.ts'
+import type { Source } from '../catalog/source.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
 
 export interface TopicInfo {
@@ -23,6 +24,13 @@ export interface Environment {
   hasDeletedRecords?(topic: string): Promise<boolean>
   /** Whether a sample shows that the keys of a topic were not partitioned by murmur2. */
   hasMisplacedKeys?(topic: string): Promise<boolean>
+  /** Whether the configs of a topic show Naru's brokers, on which no retention time is set. */
+  hasBuiltInRetention?(topic: string): Promise<boolean>
+  /**
+   * The event time of the oldest row in a sample of a source, if its age is more than `minAgeMs`.
+   * @param since The record timestamp at which the sample starts. Default: the topic's start.
+   */
+  findOldRow?(source: Source, minAgeMs: number, since?: number): Promise<number | undefined>
 }
 
 export interface NewTopic {

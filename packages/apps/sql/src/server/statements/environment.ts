@@ -3,7 +3,7 @@ import type { Fetch } from '@naru/platform/http'
 import { withCredentials } from '@naru/service-kit/thread'
 import type { Environment } from '../../engine/plan.ts'
 import { type ClusterContext, registryOf } from '../config.ts'
-import { hasMisplacedKeys } from './topic-sample.ts'
+import { firstEventTime, hasMisplacedKeys } from './topic-sample.ts'
 
 interface Server extends Pick<Environment, 'functions' | 'registry'> {
   readonly context: ClusterContext & { readonly anonymousFetch: Fetch }
@@ -63,5 +63,18 @@ export function callerEnvironment(
       return configs.find(({ name }) => name === 'cleanup.policy')?.value !== 'compact'
     },
     hasMisplacedKeys: (topic) => hasMisplacedKeys(context.client, topic),
+    async hasBuiltInRetention(name) {
+      const keys = ['retention.ms', 'naru.flush']
+      const configs = await context.client.admin.configs
+        .describe({ kind: 'topic', name }, keys)
+        .catch(() => [])
+      const { synonyms = [] } = configs.find((config) => config.name === 'retention.ms') ?? {}
+      const isUnset = synonyms.every(({ source }) => source === 'topic' || source === 'default')
+      return configs.length === keys.length && isUnset
+    },
+    async findOldRow(source, minAgeMs, since) {
+      const time = await firstEventTime(context.client, registry, source, since)
+      return context.clock.now() - time > minAgeMs ? time : undefined
+    },
   }
 }
