@@ -1,3 +1,4 @@
+export { maxBatchBytes } from '@naru/model'
 export {
   compressionOf,
   hasDeleteHorizon,
@@ -7,9 +8,11 @@ export {
 } from './attributes.ts'
 export type { BatchHeader } from './batch-header.ts'
 export {
+  assembleBatch,
   assignCreateTime,
   assignLogAppendTime,
   assignOffset,
+  attributesAt,
   baseOffsetAt,
   batchHeaderBytes,
   batchSizeAt,
@@ -24,27 +27,27 @@ export {
   recordCountAt,
   timestampOf,
 } from './batch-header.ts'
-export {
-  compressChunks,
-  contentChunksOf,
-  maxInlineBytes,
-} from './batch-stream.ts'
 export { DecompressionLimitError, slicesOf } from './codec.ts'
 export {
   emptiedBatch,
   fillerBatch,
   maxHorizonGrowthBytes,
+  type RecordFilter,
+  RetainedRecords,
   retainRecords,
   type SequenceEnd,
   sequenceEndBatch,
   withoutProducer,
+  writeRebasedPrefix,
 } from './compacted-batch.ts'
 export type { CompressionType } from './compression.ts'
 export {
   compress,
+  compressedParts,
   compressionTypes,
   createCompressor,
   decompress,
+  decompressionError,
   maxDecompressedBytes,
 } from './compression.ts'
 export type {
@@ -71,15 +74,15 @@ export {
 export { partialBatch, RecordIndex } from './record-index.ts'
 export { encodeRanges, type RecordRanges, type SelectedRanges } from './record-ranges.ts'
 export type { RecordView } from './record-reader.ts'
-export { contentWithin } from './record-reader.ts'
+export { contentWithin, maxInlineBytes, RecordReader } from './record-reader.ts'
 export { RecordRun, recordRunsOf, runColumns, runRowSize } from './record-run.ts'
 export type { FieldObserver } from './record-scanner.ts'
 export { RecordScanner, recordFields } from './record-scanner.ts'
 export { RecordSelector } from './record-selector.ts'
 export { copyRange } from './record-writer.ts'
-export { type CompactionStreamLimits, compactRecords, visitRecords } from './streamed-compaction.ts'
 export type { TimestampTarget } from './timestamp-search.ts'
 export { TimestampSearch } from './timestamp-search.ts'
 export type { ValidationRules, ValidBatch } from './validate-batch.ts'
 export { maxRecordErrors, RecordValidator, tooLarge, validateBatch } from './validate-batch.ts'
+export { VarintCursor } from './varint-cursor.ts'
 export { zstdUnavailability } from './zlib-codecs.ts'

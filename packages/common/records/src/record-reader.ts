@@ -6,6 +6,9 @@ import { DecompressionLimitError } from './codec.ts'
 import { decompress, maxDecompressedBytes } from './compression.ts'
 import { VarintCursor } from './varint-cursor.ts'
 
+/** Batches up to this size, decompressed, are processed in one step. Default clients send 1 MB. */
+export const maxInlineBytes = 2 << 20
+
 /** A view of one record. The same object is reused for every record of a batch. */
 export interface RecordView {
   readonly bytes: Buffer

@@ -1,5 +1,6 @@
 export { appendTimesOf, inheritAppendTimes } from './append-times.ts'
 export { copyFile, makeDurableDirectory, readFileIfPresent, replaceFile } from './atomic-file.ts'
+export { compressChunks, contentChunksOf } from './batch-stream.ts'
 export { verifiedText, withChecksum } from './checksummed-text.ts'
 export type {
   CompactionLimits,

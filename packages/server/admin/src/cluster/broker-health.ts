@@ -23,8 +23,8 @@ import {
   type Coordinators,
   describeFailedCoordinators,
   describeSymptoms,
-  type WarningKind,
   type Measurements,
+  type WarningKind,
 } from './symptoms.ts'
 
 export interface HealthReport {

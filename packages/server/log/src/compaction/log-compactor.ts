@@ -14,8 +14,6 @@ import {
 } from '@naru/base'
 import {
   type BatchHeader,
-  type CompactionStreamLimits,
-  compactRecords,
   emptiedBatch,
   hasDeleteHorizon,
   isControl,
@@ -23,7 +21,6 @@ import {
   producerResetMarker,
   type RecordView,
   retainRecords,
-  visitRecords,
 } from '@naru/records'
 import type { DiskTurns } from '../resources/background-queue.ts'
 import { AbortedBatches } from '../transactions/aborted-batches.ts'
@@ -38,6 +35,7 @@ import {
 import { DedupeMap } from './dedupe-map.ts'
 import { visitBatches } from './segment-batches.ts'
 import { SegmentWriter } from './segment-writer.ts'
+import { type CompactionStreamLimits, compactRecords, visitRecords } from './streamed-compaction.ts'
 
 interface CompactionState {
   readonly request: CompactionRequest

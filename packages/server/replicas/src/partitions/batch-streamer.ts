@@ -1,11 +1,10 @@
 import { SerialQueue } from '@naru/async'
 import type { MemoryPool, TimeSlicer } from '@naru/base'
+import { compressChunks, contentChunksOf } from '@naru/log'
 import { type KafkaError, kafkaErrors } from '@naru/model'
 import {
   type BatchHeader,
   type CompressionType,
-  compressChunks,
-  contentChunksOf,
   contentWithin,
   DecompressionLimitError,
   maxDecompressedBytes,

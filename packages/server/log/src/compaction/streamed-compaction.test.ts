@@ -1,13 +1,19 @@
 import zlib from 'node:zlib'
+import {
+  batchHeaderBytes,
+  type CompressionType,
+  compressionTypes,
+  DecompressionLimitError,
+  encodeBatch,
+  hasDeleteHorizon,
+  isCrcValid,
+  readBatchHeader,
+  recordsOf,
+  withCompression,
+} from '@naru/records'
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { hasDeleteHorizon } from './attributes.ts'
-import { batchHeaderBytes, isCrcValid, readBatchHeader } from './batch-header.ts'
-import { chunkBytes } from './batch-stream.ts'
-import { DecompressionLimitError } from './codec.ts'
-import { type CompressionType, compressionTypes } from './compression.ts'
-import { snappy } from './native-codecs.ts'
-import { encodeBatch, recordsOf, withCompression } from './record-batch.ts'
+import { chunkBytes } from '../batch-stream.ts'
 import { compactRecords } from './streamed-compaction.ts'
 
 const slicer = { shouldYield: () => false, yield: async () => {} }
@@ -72,8 +78,12 @@ it.each<[string, () => Buffer]>([
     'Snappy block',
     () => {
       const plain = batchOf(manyRecords, 'none')
-      const block = snappy()?.compressSync(plain.subarray(batchHeaderBytes)) as Buffer
-      return withCompression(readBatchHeader(plain), 'snappy', [block])
+      const content = plain.subarray(batchHeaderBytes)
+      // The length as a varint of four bytes, and the tag and length of a single literal.
+      const length = [0, 7, 14].map((shift) => (content.length >> shift) | 0x80)
+      const prefix = Buffer.from([...length, content.length >> 21, 0xfc, 0, 0, 0, 0])
+      prefix.writeUInt32LE(content.length - 1, 5)
+      return withCompression(readBatchHeader(plain), 'snappy', [prefix, content])
     },
   ],
 ])('rejects a %s beyond the limit, and leaves the batch unchanged', async (_, create) => {

@@ -1,23 +1,21 @@
 /** Compaction of batches of any size. Those that are too large for one step are streamed. */
 import { ByteWriter, largeBufferBytes } from '@naru/base'
-import { maxBatchBytes } from '@naru/model'
-import { compressionOf } from './attributes.ts'
-import { assembleBatch, type BatchHeader } from './batch-header.ts'
 import {
-  chunkBytes,
-  compressChunks,
+  assembleBatch,
+  type BatchHeader,
+  compressionOf,
+  contentWithin,
+  DecompressionLimitError,
+  maxBatchBytes,
   maxInlineBytes,
-  recordBlocksOf,
-  type StreamLimits,
-} from './batch-stream.ts'
-import { DecompressionLimitError, slicesOf } from './codec.ts'
-import {
   type RecordFilter,
+  RecordReader,
   RetainedRecords,
   retainRecords,
+  slicesOf,
   writeRebasedPrefix,
-} from './compacted-batch.ts'
-import { contentWithin, RecordReader } from './record-reader.ts'
+} from '@naru/records'
+import { chunkBytes, compressChunks, recordBlocksOf, type StreamLimits } from '../batch-stream.ts'
 
 export interface CompactionStreamLimits extends StreamLimits {
   /** Frees the large buffers of one pass over a batch, before the next allocates its own. */

@@ -1,19 +1,20 @@
 /** Decompresses and compresses batches chunk by chunk, in memory that does not grow with them. */
 import { DecodeError, type TimeSlicer } from '@naru/base'
-import { compressionOf } from './attributes.ts'
-import { attributesAt, batchHeaderBytes, recordCountAt } from './batch-header.ts'
-import { DecompressionLimitError, slicesOf } from './codec.ts'
 import {
+  attributesAt,
+  batchHeaderBytes,
   type CompressionType,
   compressedParts,
+  compressionOf,
   createCompressor,
+  DecompressionLimitError,
   decompressionError,
   maxDecompressedBytes,
-} from './compression.ts'
-import { VarintCursor } from './varint-cursor.ts'
+  recordCountAt,
+  slicesOf,
+  VarintCursor,
+} from '@naru/records'
 
-/** Batches up to this size, decompressed, are processed in one step. Default clients send 1 MB. */
-export const maxInlineBytes = 2 << 20
 export const chunkBytes = 256 << 10
 const maxVarintBytes = 5
 
