@@ -96,19 +96,6 @@ it('closes the connection with the most calls at the call limit', async () => {
   expect((await stub.call('Fetch', { topic }))['records']).toHaveLength(1)
 })
 
-it('Fetch delivers the records before an oversized batch, then names the next offset', async () => {
-  await using client = await connect(broker.bootstrap)
-  await client.admin.createTopic('oversized', { partitions: 1 })
-  const producer = client.producer({ compression: 'zstd', bufferMemory: 256 << 20 })
-  for (const size of [1, 133 << 20])
-    await producer.send({ topic: 'oversized', value: Buffer.alloc(size) })
-  using stub = new GrpcStub(broker.grpcAddress, 'ConsumerService')
-  expect((await stub.call('Fetch', { topic: 'oversized' }))['nextOffset']).toBe('1')
-  await expect(stub.call('Fetch', { topic: 'oversized', offset: 1 })).rejects.toMatchObject({
-    details: expect.stringContaining('next batch starts at offset 2'),
-  })
-})
-
 it('an overload by clients of both protocols loses no acknowledged record', async () => {
   const offset = Number(broker.grpcAddress.split(':')[1]) - broker.port
   const script = `${import.meta.dirname}/../support/overload.ts`

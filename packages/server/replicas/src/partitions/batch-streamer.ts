@@ -61,18 +61,24 @@ export class BatchStreamer {
     })
   }
 
-  /** Like {@link scan}, for a batch that is to be stored. Returns the error if it is too large. */
+  /**
+   * Like {@link scan}, for a batch that is to be stored. Returns the error if it is too large. A
+   * record may have half the size, because a gRPC read copies it.
+   */
   admit(
     batch: Buffer,
-    scanner: Pick<RecordScanner, 'write' | 'end'>,
+    scanner: Pick<RecordScanner, 'write' | 'end' | 'length'>,
   ): Promise<KafkaError | undefined> {
     const { maxBatchBytes } = this.#memory
     return this.#enqueue(batch, async (chunks) => {
       let size = 0
+      let recordBytes = 0
       try {
         for await (const chunk of chunks) {
           size += chunk.length
           if (size <= maxBatchBytes) scanner.write(chunk)
+          // A record of this size spans chunks, so it is the current one after some of them.
+          recordBytes = Math.max(recordBytes, scanner.length)
         }
       } catch (error) {
         if (!(error instanceof DecompressionLimitError)) throw error
@@ -80,7 +86,9 @@ export class BatchStreamer {
       }
       if (size > maxBatchBytes) return tooLarge(`${size}`, maxBatchBytes)
       scanner.end()
-      return undefined
+      return recordBytes > maxBatchBytes / 2
+        ? recordTooLarge(recordBytes, maxBatchBytes)
+        : undefined
     })
   }
 
@@ -105,11 +113,17 @@ export class BatchStreamer {
 
 /** Kafka's Java producer splits a batch after this error, and sends the parts (KIP-126). */
 function tooLarge(size: string, maxBytes: number): KafkaError {
-  const remedy =
-    maxBytes < maxDecompressedBytes
-      ? `send smaller batches, or raise the broker's memory limit`
-      : 'send smaller batches'
   return kafkaErrors.MESSAGE_TOO_LARGE.withMessage(
-    `Record batch must decompress to at most ${maxBytes} bytes, got ${size}; ${remedy}`,
+    `Record batch must decompress to at most ${maxBytes} bytes, got ${size}; send smaller batches${orMoreMemory(maxBytes)}`,
   )
+}
+
+function recordTooLarge(size: number, maxBatchBytes: number): KafkaError {
+  return kafkaErrors.MESSAGE_TOO_LARGE.withMessage(
+    `Record must decompress to at most ${maxBatchBytes / 2} bytes, got ${size}; send smaller records${orMoreMemory(maxBatchBytes)}`,
+  )
+}
+
+function orMoreMemory(maxBatchBytes: number): string {
+  return maxBatchBytes < maxDecompressedBytes ? `, or raise the broker's memory limit` : ''
 }

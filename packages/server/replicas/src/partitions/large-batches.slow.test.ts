@@ -87,11 +87,20 @@ it('rejects a batch that decompresses to more than any broker accepts', async ()
 /** The limit of the test broker. */
 const maxBatchBytes = 64 << 20
 
-/** One record, which takes 13 bytes besides its value. */
-function batchOfSize(contentBytes: number, compression: CompressionType): Buffer {
-  const record = { key: null, value: Buffer.alloc(contentBytes - 13), headers: [], timestamp: 1n }
-  return encodeBatch([record], { compression })
+/** Equal records, each of which takes 13 bytes besides its value. The first takes the rest. */
+function batchOfSize(contentBytes: number, compression: CompressionType, count = 4): Buffer {
+  const records = Array.from({ length: count }, (_, index) => {
+    const size = Math.floor(contentBytes / count) + (index === 0 ? contentBytes % count : 0)
+    return { key: null, value: Buffer.alloc(size - 13), headers: [], timestamp: 1n }
+  })
+  return encodeBatch(records, { compression })
 }
+
+it.each(compressionTypes)('rejects a %s record that gRPC readers could not get', async (type) => {
+  const { drive, send } = await startLeader('producer', maxBatchBytes)
+  const { message } = await drive(send(batchOfSize(maxBatchBytes / 2 + 5, type, 1)))
+  expect(message).toMatch(/^Record must decompress to at most 33554432 bytes, got 33554433; /)
+})
 
 it.each(compressionTypes)('accepts a %s batch up to the limit of the broker', async (type) => {
   const { drive, replica, send } = await startLeader('producer', 2 * maxBatchBytes)
