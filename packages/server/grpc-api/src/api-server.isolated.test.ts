@@ -1,4 +1,4 @@
-import { silentLogger } from '@naru/base'
+import { MemoryPool, silentLogger } from '@naru/base'
 import { systemClock, systemRandom, tcpTransport } from '@naru/platform'
 import { expect, it } from 'vitest'
 import { type ApiPorts, createApiServer } from './api-server.ts'
@@ -14,6 +14,7 @@ it('yields to the event loop during startup', async () => {
     logger: silentLogger,
     keepaliveMs: 20_000,
     maxStreams: 1,
+    memory: new MemoryPool(1 << 20, systemClock),
   } as unknown as ApiPorts)
   clearInterval(timer)
   await server.close()
