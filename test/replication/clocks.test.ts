@@ -41,9 +41,13 @@ async function startCluster(size: number, skewMs: number): Promise<TestCluster> 
 }
 
 /** Writes a record without a timestamp. */
-async function produce({ grpcPort }: ClusterBroker, topic: string): Promise<void> {
+async function produce(
+  { grpcPort }: ClusterBroker,
+  topic: string,
+  idempotencyKey = '',
+): Promise<void> {
   using stub = new GrpcStub(`127.0.0.1:${grpcPort}`, 'ProducerService')
-  await stub.call('Produce', { topic, records: [{ value: Buffer.from('order') }] })
+  await stub.call('Produce', { topic, records: [{ value: Buffer.from('order') }], idempotencyKey })
 }
 
 /** Writes to each topic, and retries only what a client may retry. */
@@ -65,7 +69,10 @@ async function expectRecords({ grpcPort }: ClusterBroker, count: number): Promis
     const ages = (records as { timestampMs: string }[]).map(
       ({ timestampMs }) => Date.now() - Number(timestampMs),
     )
-    expect(ages.map((ageMs) => Math.abs(ageMs) < 600_000)).toEqual(Array(count).fill(true))
+    expect(
+      ages.map((ageMs) => Math.abs(ageMs) < 600_000),
+      `${topic}: ${ages}`,
+    ).toEqual(Array(count).fill(true))
   }
 }
 
@@ -125,4 +132,12 @@ it('two brokers that disagree accept writes, keep their records and warn', async
     await produceAll(broker)
   }
   await expectRecords(right, 3)
+}, 180_000)
+
+it('of two brokers that have never agreed, the one that is behind uses the later clock', async () => {
+  await using cluster = await startCluster(2, -8 * dayMs)
+  await waitForProbe(cluster.broker(1), '/healthz/cluster', 503)
+  await produceAll(cluster.broker(1))
+  for (const topic of topics) await produce(cluster.broker(1), topic, 'key')
+  await expectRecords(cluster.broker(2), 2)
 }, 180_000)

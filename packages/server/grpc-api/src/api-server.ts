@@ -9,6 +9,7 @@ import { type PipelinePorts, throughPipeline } from './calls/pipeline-call.ts'
 import { addService } from './calls/service.ts'
 import type { CallPorts } from './calls/unary-call.ts'
 import { type DataPorts, dataServices } from './data/data-services.ts'
+import { datingClock } from './data/record-time.ts'
 import {
   type LimitedServerOptions,
   limitedServer,
@@ -49,10 +50,13 @@ export interface ApiServer {
 
 /** Yields to the event loop after loading each service, so the broker stays responsive. */
 export async function createApiServer(ports: ApiPorts): Promise<ApiServer> {
-  const callers = new Callers(ports, {
-    maxCalls: maxCallsOf(ports.maxStreams),
-    sharePercent: ports.sharePercent,
-  })
+  const callers = new Callers(
+    { ...ports, clock: datingClock(ports) },
+    {
+      maxCalls: maxCallsOf(ports.maxStreams),
+      sharePercent: ports.sharePercent,
+    },
+  )
   const { server, inFlight, inject } = limitedServer(
     ports,
     explainHealthChecks(ports.health),

@@ -268,7 +268,8 @@ export class TopicWrite {
 
   /** Records without a timestamp get the current time. */
   #select(indexes: readonly number[]): SelectedRanges {
-    const defaultTimestamp = BigInt(this.#ports.clock.now())
+    const { clock, clusterTime } = this.#ports
+    const defaultTimestamp = BigInt(clusterTime.recordTimeMs() ?? clock.now())
     return { source: this.#request.records, indexes, defaultTimestamp }
   }
 
