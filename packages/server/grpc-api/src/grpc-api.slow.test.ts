@@ -700,7 +700,7 @@ describe('the server', () => {
         address: { host: '127.0.0.1', port: 0 }, admin: {},
         quota: { admit: () => () => {} }, maxIdleMs: 600000,
         cluster: { address: { host: '127.0.0.1', port: 1 } }, clock: { setImmediate: setImmediate },
-        localMetadata: {}, isPreloaded: ${isPreloaded},
+        localMetadata: {}, memory: { capacityBytes: 1 << 20 }, isPreloaded: ${isPreloaded},
       })
       const before = loaded()
       const socket = net.connect(api.address.port, '127.0.0.1')
