@@ -2,7 +2,7 @@
 import type { Clock } from '@naru/base'
 import type { Flow, Fragment } from '@naru/proto/internal'
 import type { Message } from '@naru/raft'
-import { minWindowBytes, SendWindow, takeFragment } from '@naru/rpc/flow'
+import { SendWindow, takeFragment } from '@naru/rpc/flow'
 import type { Call, CallOutcome, Frame } from './frame.ts'
 import { messageBytes, type OutboxLimits } from './frame-outbox.ts'
 import {
@@ -18,6 +18,8 @@ import {
 const envelopeBytes = 32
 /** A peer responds within this time: half of the default election timeout. */
 const settleMs = 300
+/** About TCP's initial window (RFC 6928). Several links may share 1 Mbit/s with their heartbeats. */
+const windowLimits = { minBytes: 16 << 10, initialBytes: 16 << 10 }
 
 interface Transfer {
   readonly frame: Frame
@@ -29,7 +31,7 @@ interface Transfer {
 
 export class TransferSender {
   readonly #clock: Pick<Clock, 'monotonic'>
-  #window = new SendWindow(minWindowBytes)
+  #window = new SendWindow(windowLimits)
   /** `#sentBytes` after each frame whose receipt the window awaits. */
   readonly #receiptEnds: number[] = []
   readonly #logLimits: OutboxLimits
@@ -114,7 +116,7 @@ export class TransferSender {
 
   /** Small messages bypass the window, because their receipts may wait for another frame. */
   #trySendWhole(sizeBytes: number): boolean {
-    const isBusy = this.#sentBytes - this.#deliveredBytes >= 2 * this.#window.fragmentBytes
+    const isBusy = this.#sentBytes - this.#deliveredBytes >= 4 * this.#window.fragmentBytes
     if (sizeBytes > smallBytes || isBusy || !this.#isEmpty) return false
     this.#sentBytes += sizeBytes
     return true
@@ -165,7 +167,7 @@ export class TransferSender {
     const nowMs = this.#clock.monotonic()
     // The bandwidth may have changed since the last transfer, and heartbeats must not wait.
     if (this.#receiptEnds.length === 0 && nowMs - this.#lastReceiptMs > settleMs)
-      this.#window = new SendWindow(minWindowBytes)
+      this.#window = new SendWindow(windowLimits)
     const isMeasuring = this.#window.startMeasurement(nowMs)
     const maxBytes = isMeasuring ? 1 : Math.min(maxFragmentBytes, this.#window.fragmentBytes)
     const fragments: Fragment[] = []

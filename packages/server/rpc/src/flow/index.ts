@@ -1,2 +1,2 @@
 export { FragmentBuffers, takeFragment } from './fragments.ts'
-export { minWindowBytes, SendWindow } from './send-window.ts'
+export { SendWindow } from './send-window.ts'

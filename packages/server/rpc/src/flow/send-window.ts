@@ -13,7 +13,7 @@
  * batch therefore waits for about 25 ms, however large a copy runs beside it.
  */
 
-export const minWindowBytes = 32 << 10
+const minWindowBytes = 32 << 10
 /** A window that starts smaller doubles in each round trip, up to this size or the first queue. */
 const initialWindowBytes = 256 << 10
 const maxWindowBytes = 16 << 20
@@ -55,6 +55,7 @@ interface PendingReceipt {
 }
 
 export class SendWindow {
+  readonly #minBytes: number
   #windowBytes: number
   /** The largest window since the latest measurement. */
   #peakBytes: number
@@ -72,7 +73,8 @@ export class SendWindow {
   /** When the frames so far would have been sent, at one window per round trip. */
   #pacedUntilMs = Number.NEGATIVE_INFINITY
 
-  constructor(initialBytes = initialWindowBytes) {
+  constructor({ minBytes = minWindowBytes, initialBytes = initialWindowBytes } = {}) {
+    this.#minBytes = minBytes
     this.#windowBytes = initialBytes
     this.#peakBytes = initialBytes
   }
@@ -90,7 +92,7 @@ export class SendWindow {
   /** Whether a frame with records may be sent. If not, a receipt is on its way. */
   hasRoom(nowMs: number): boolean {
     if (this.#pending.length === 0) return true
-    const hasCollapsed = this.#windowBytes <= Math.max(this.#peakBytes / 2, minWindowBytes)
+    const hasCollapsed = this.#windowBytes <= Math.max(this.#peakBytes / 2, this.#minBytes)
     if (this.#intervalsSinceMeasurement(nowMs) >= (hasCollapsed ? 1 : maxIntervals)) return false
     return this.#pendingBytes < this.#windowBytes
   }
@@ -175,7 +177,7 @@ export class SendWindow {
       (idealBytes > this.#windowBytes ? growthWeight : shrinkWeight) / this.#framesPerWindow
     const weight = Math.min(Math.max(usualWeight, excessMs / fullWeightExcessMs), 1)
     const bytes = this.#windowBytes + weight * (idealBytes - this.#windowBytes)
-    this.#windowBytes = Math.min(Math.max(bytes, minWindowBytes), maxWindowBytes)
+    this.#windowBytes = Math.min(Math.max(bytes, this.#minBytes), maxWindowBytes)
     this.#peakBytes = Math.max(this.#peakBytes, this.#windowBytes)
   }
 
