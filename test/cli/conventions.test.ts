@@ -1,6 +1,7 @@
 // End-to-end tests of CLI conventions: formats, exit codes, confirmations, color and help.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { connect } from '@naru/client'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { useCommandHost } from '../support/command-host/index.ts'
@@ -332,6 +333,16 @@ describe('topics', () => {
     expect(await set('retention.ms=9000')).toBe('✓ configured made\n  retention.ms  7000 → 9000\n')
     expect(await set('retention.ms=')).toContain('9000 → the default')
     expect(await ok(['topic', 'describe', 'made'])).not.toContain('retention.ms')
+  })
+
+  it('set warns if old records lose the built-in retention', async () => {
+    await using client = await connect(broker.bootstrap)
+    await client.admin.createTopic('imported', { partitions: 1 })
+    const preview = ['topic', 'set', 'imported', 'retention.ms=14d', '--dry-run']
+    await ok(preview)
+    await client.producer().send({ topic: 'imported', value: 'old', timestamp: 1n })
+    expect((await run(preview)).stderr).toContain('counts from timestamps alone')
+    await ok(['topic', 'delete', 'imported', '--yes'])
   })
 
   it('set suggests a similar config name and explains an invalid value', async () => {

@@ -1,4 +1,4 @@
-import { printRows, skipIfRequested, type View } from '@naru/cli-kit'
+import { printRows, skipIfRequested, type View, warn } from '@naru/cli-kit'
 import { requireTopic, withClient } from '@naru/cli-kit/client'
 import {
   clientCommand,
@@ -7,6 +7,7 @@ import {
   ifExistsOption,
   keyValue,
 } from '@naru/cli-kit/program'
+import type { Client } from '@naru/client'
 import {
   type ConfigChange,
   changeFields,
@@ -35,6 +36,14 @@ export const command = clientCommand('set', view)
     ),
   )
 
+/** Whether the topic has records that only the built-in retention keeps. False if unknown. */
+async function hasOldRecords(client: Client, topic: string, retentionMs: number): Promise<boolean> {
+  const timestamp = BigInt(Date.now() - retentionMs)
+  const positions = [client.offsets(topic, 'earliest'), client.offsets(topic, { timestamp })]
+  const [starts, recent] = await Promise.all(positions).catch(() => [])
+  return [...(starts ?? [])].some(([index, start]) => start < (recent?.get(index) ?? start))
+}
+
 command.action(async (name, assignments, options) => {
   const parse = keyValue('naru topic set')
   const requested = assignments.reduce((previous, text) => parse(text, previous), {})
@@ -53,5 +62,11 @@ command.action(async (name, assignments, options) => {
       document,
       text: () => formatChanges(name, changes, isDryRun),
     })
+    const builtIn = current.find((it) => it.name === 'retention.ms' && it.source === 'default')
+    if (builtIn === undefined || (settings['retention.ms'] ?? '-1') === '-1') return
+    if (await hasOldRecords(client, name, Number(builtIn.value)))
+      warn(
+        `Topic ${name} has records with timestamps over seven days old. A retention.ms that is set counts from timestamps alone, so they may be deleted within minutes; retention.ms=-1 keeps them`,
+      )
   })
 })
