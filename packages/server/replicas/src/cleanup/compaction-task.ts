@@ -142,7 +142,7 @@ export class CompactionTask {
     else logger.info(outcome === 'done' ? 'log-compacted' : 'log-compaction-aborted', details)
     if (log.skippedBatch === undefined) return
     const { offset, reason } = log.skippedBatch
-    const hint = `Tombstones do not expire. Raise the broker's memory limit, or delete the batch and restart the broker`
+    const hint = `Tombstones do not expire. If the batch is too large, restart the broker with a higher memory limit`
     logger.warn('batch-not-compacted', { log: log.name, offset: `${offset}`, reason, hint })
   }
 
