@@ -73,6 +73,16 @@ describe.each(['ack', 'async', 'never'] as const)('with naru.flush=%s', (flushMo
     expect((await hours())[0]).toBeLessThan(10)
   })
 
+  it('a truncation keeps the corrected time of a segment', async () => {
+    const { env, skew, append, hours } = await setUp(flushMode)
+    skew.ms = 8 * dayMs
+    await append()
+    await append()
+    env.truncate(name, 1)
+    await env.settle()
+    expect(await hours()).toEqual([8 * 24])
+  })
+
   it.each([8, -8])('a clock that is %i days behind does not date a segment', async (days) => {
     const { skew, append, restart, hours, wait } = await setUp(flushMode)
     skew.ms = days * dayMs

@@ -189,7 +189,7 @@ export class Flusher {
   recordWritten(runs: readonly RoundRun[], lsn: bigint | undefined): void {
     const [nowMs, isClockWrong] = [this.#storage.clock.now(), this.#isClockWrong()]
     for (const { log, run } of runs) {
-      if (run.kind !== 'truncate') recordAppend(run.segment, nowMs, isClockWrong)
+      if (run.kind !== 'truncate' || isClockWrong) recordAppend(run.segment, nowMs, isClockWrong)
       const state = this.#stateOf(log)
       const isInPlace = run.kind === 'in-place'
       if (state.dirty === undefined) this.#dirtyLogs.add(log)

@@ -346,9 +346,13 @@ export class Log {
       () => `Truncation offset of ${this.name} must be <= ${this.#logEndOffset}, got ${endOffset}`,
     )
     this.#truncationCount++
+    const cut = this.#segments.find((segment) => segment.baseOffset === segmentBaseOffset)
     this.#segments = this.#segments.filter((segment) => segment.baseOffset < segmentBaseOffset)
     const last = { directory: this.path, baseOffset: segmentBaseOffset, sizeBytes: position }
-    this.#segments.push(new Segment({ ...last, isNew: false }))
+    const active = new Segment({ ...last, isNew: false })
+    active.appendedMs = cut?.appendedMs
+    if (cut !== undefined && cut.fileTime !== 'natural') active.fileTime = 'stale'
+    this.#segments.push(active)
     this.#written = { endOffset, segmentBaseOffset, position }
     this.#logEndOffset = endOffset
     this.damage.truncateEnd(endOffset)
