@@ -22,8 +22,8 @@ import { transactionMutations } from './transactions.ts'
 
 /** Mutations by the component whose simulation should detect them. */
 export const mutations: ReadonlyMap<string, readonly Mutation[]> = new Map([
-  ['clocks', clockMutations],
   ['cluster', clusterMutations],
+  ['clocks', clockMutations],
   ['groups', [...groupMutations, ...groupCheckpointMutations]],
   ['log', [...logMutations, ...compactionMutations, ...retentionMutations]],
   ['partition', partitionMutations],
