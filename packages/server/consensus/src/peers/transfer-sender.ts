@@ -18,7 +18,7 @@ import {
 const envelopeBytes = 32
 /** A peer responds within this time: half of the default election timeout. */
 const settleMs = 300
-/** About TCP's initial window (RFC 6928). Several links may share 1 Mbit/s with their heartbeats. */
+/** About TCP's initial window (RFC 6928). Several links may share 1 Mbit/s. */
 const windowLimits = { minBytes: 16 << 10, initialBytes: 16 << 10 }
 
 interface Transfer {
