@@ -29,27 +29,19 @@ import {
   readableLeader,
 } from './readable-replica.ts'
 import { deleteRecordsBefore } from './record-deletion.ts'
-import { type RemoteLog, RemoteLogHandle, type RemoteLogs, restartLog } from './remote-log.ts'
+import { type RemoteLog, RemoteLogHandle, restartLog } from './remote-log.ts'
+import type { SharedDependencies } from './replica-dependencies.ts'
 import { assertTransition, pendingWork, type ReplicaPhase } from './replica-phase.ts'
 import {
   createFollower,
   createLeader,
   type PartitionAssignment,
-  type ReplicaOwner,
   type RoleStart,
 } from './replica-roles.ts'
 import { updateThrottle } from './replica-throttle.ts'
 import { reversedEndOffset, truncateReversed } from './reversal.ts'
 
-/** Dependencies shared by all replicas on this broker. */
-export interface ReplicaDependencies extends ReplicaOwner<LocalReplica> {
-  readonly remoteLogs?: RemoteLogs
-  /**
-   * Called before an uncleanly elected replica leads, until it returns undefined. During a restore
-   * of the cluster, each call appends a part of the partition's backup to the log.
-   */
-  loadBackup?(replica: LocalReplica): Promise<void> | undefined
-}
+export type ReplicaDependencies = SharedDependencies<LocalReplica>
 
 export interface LocalReplicaDependencies extends ReplicaDependencies {
   readonly clusterTime: ClusterTime
