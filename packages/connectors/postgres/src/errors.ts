@@ -2,7 +2,7 @@ import { ConnectError, DataError, RetriableError } from '@naru/connect-api'
 import pg from 'pg'
 
 /** SQLSTATEs, or their classes, that a retry can overcome: outages, conflicts and overload. */
-const transientStates = /^(08|40|53|57|58|55P03|55006|25006)/
+const transientStates = /^(08|40|53|57|58|55P03|55006|25006|25P0[34])/
 /** SQLSTATEs that blame a value: cardinality, data, constraints, views, limits and triggers. */
 const dataStates = /^(21|22|23|44|54000|P0001)/
 

@@ -8,13 +8,17 @@ import {
 import pg from 'pg'
 import { type ConnectionSettings, connect } from '../connection.ts'
 import { streamRows, textQuery } from '../query-stream.ts'
+import { localSettings, Transactions, unlimitedTime } from '../transactions.ts'
 import { jdbcColumnType } from './jdbc-types.ts'
 import { transactionBarrier } from './transaction-barrier.ts'
 
-const sessionSettings = `
-  SET TimeZone = 'UTC'; SET DateStyle = ISO; SET extra_float_digits = 3; SET bytea_output = hex;
-  SET lc_monetary = 'C'; SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0;
-  SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY`
+const readSettings = {
+  TimeZone: 'UTC',
+  DateStyle: 'ISO',
+  extra_float_digits: '3',
+  bytea_output: 'hex',
+  lc_monetary: 'C',
+}
 
 const tablesQuery = `
   SELECT current_database() AS database, nspname AS schema, relname AS name,
@@ -46,10 +50,12 @@ export async function openPolledDatabase(
 ): Promise<PolledDatabase> {
   const { clock, config, signal } = context
   const client = await connect(context, settings)
-  const query = (sql: string, values: unknown[] = []) =>
-    abortable(client.query(sql, values), signal)
-  await query(sessionSettings)
-  if (currentSchema) await query("SELECT set_config('search_path', $1, false)", [currentSchema])
+  const transactions = new Transactions(
+    (statement, values) => abortable(client.query(statement, values), signal),
+    `SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY;
+      ${localSettings({ ...readSettings, search_path: currentSchema })}; ${unlimitedTime}`,
+  )
+  const query = (sql: string, values: unknown[] = []) => transactions.query(sql, values)
   if (waitsForTransactions(config)) await checkVisibility(context, client)
   const queueContext = { clock, signal, config: { 'max.batch.size': config['batch.max.rows'] } }
   return {
@@ -73,7 +79,12 @@ export async function openPolledDatabase(
         }
       })
     },
-    query: async (sql) => (await abortable(client.query(textQuery(sql)), signal)).rows,
+    async query(sql) {
+      if (sql.startsWith('START TRANSACTION')) await transactions.begin()
+      else if (sql === 'COMMIT') await query(sql)
+      else return (await transactions.query(textQuery(sql))).rows
+      return []
+    },
     stream: (sql) => streamRows(queueContext, client, sql),
     async now() {
       return Number(

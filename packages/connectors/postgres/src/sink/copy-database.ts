@@ -7,13 +7,25 @@ import { parse as parseArray } from 'postgres-array'
 import { type ConnectionSettings, connect } from '../connection.ts'
 import { explainError } from '../errors.ts'
 import { streamRows } from '../query-stream.ts'
+import { localSettings, Transactions, unlimitedTime } from '../transactions.ts'
 import { columnsQuery } from './sink-columns.ts'
 
 /** Row security raises an error instead of hiding rows. */
-const sessionSettings = `
-  SET TimeZone = 'UTC'; SET DateStyle = ISO; SET IntervalStyle = iso_8601;
-  SET extra_float_digits = 3; SET bytea_output = hex; SET lc_monetary = 'C';
-  SET row_security = off; SET statement_timeout = 0`
+const readSettings = {
+  TimeZone: 'UTC',
+  DateStyle: 'ISO',
+  IntervalStyle: 'iso_8601',
+  extra_float_digits: '3',
+  bytea_output: 'hex',
+  lc_monetary: 'C',
+  row_security: 'off',
+}
+
+/**
+ * Without it, a statement that waits for a lock outlives its verification. Servers before version
+ * 14, and those on Windows, reject it.
+ */
+const connectionCheck = { client_connection_check_interval: '1000' }
 
 const describeQuery = `
   SELECT c.*, typcategory = 'A' AS "isArray" FROM (${columnsQuery}) c
@@ -49,13 +61,16 @@ export async function openCopyDatabase(
   const run = <T>(operation: Promise<T>) =>
     abortable(operation, context.signal).catch((error) => Promise.reject(explain(error)))
   const client = await run(connect(context, settings))
-  await run(client.query(sessionSettings))
-  // Otherwise a statement that waits for a lock outlives its verification. Servers before version
-  // 14, and those on Windows, reject the setting.
-  await run(client.query('SET client_connection_check_interval = 1000').catch(() => {}))
-  if (currentSchema) {
-    await run(client.query("SELECT set_config('search_path', $1, false)", [currentSchema]))
-  }
+  const check = await run(
+    client.query(localSettings(connectionCheck)).then(
+      () => connectionCheck,
+      () => ({}),
+    ),
+  )
+  const transactions = new Transactions(
+    (statement, values) => run(client.query(statement, values)),
+    `${localSettings({ ...readSettings, ...check, search_path: currentSchema })}; ${unlimitedTime}`,
+  )
   return {
     quote: pg.escapeIdentifier,
     fold: (identifier) => identifier.toLowerCase(),
@@ -63,18 +78,29 @@ export async function openCopyDatabase(
       pg.escapeLiteral(Buffer.isBuffer(value) ? `\\x${value.toString('hex')}` : String(value)),
     async describe({ schema, name }) {
       const table = (schema === undefined ? [name] : [schema, name]).map(pg.escapeIdentifier)
-      return (await run(client.query(describeQuery, [table.join('.')]))).rows.map(columnOf)
+      return describeColumns(transactions, table.join('.'))
     },
     async *select(columns, from) {
       const sql = `SELECT ${columns.map(({ name }) => pg.escapeIdentifier(name))} FROM ${from}`
+      await transactions.begin()
       try {
         const rows = streamRows({ ...context, config: { 'max.batch.size': 256 } }, client, sql)
         yield* rows as AsyncIterable<SqlValue[][]>
       } catch (error) {
+        await transactions.abandon()
         throw explain(error)
       }
+      await transactions.query('COMMIT')
     },
   }
+}
+
+/** `table` is quoted. None if it does not exist. */
+export async function describeColumns(
+  session: { query(sql: string, values: unknown[]): Promise<pg.QueryResult> },
+  table: string,
+): Promise<CopyColumn[]> {
+  return (await session.query(describeQuery, [table])).rows.map(columnOf)
 }
 
 function columnOf(row: { name: string; declared: string; base: string; isArray: boolean }) {

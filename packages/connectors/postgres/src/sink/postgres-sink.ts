@@ -17,9 +17,10 @@ import {
 import pg from 'pg'
 import { type ConnectionSettings, connect, sslModes } from '../connection.ts'
 import { explainError, isKeyViolation } from '../errors.ts'
+import { localSettings, Transactions, withoutTimeouts } from '../transactions.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { columnOf, columnsQuery, widerType } from './sink-columns.ts'
-import { boundLockWaits, lockMonitoring, runningQuery } from './sink-locks.ts'
+import { lockMonitoring, lockTimeout, runningQuery } from './sink-locks.ts'
 
 export const postgresSink = defineSink({
   name: 'PostgresSink',
@@ -45,15 +46,18 @@ export const postgresSink = defineSink({
       })
     const { currentSchema, ...settings } = settingsOf(context.config)
     const client = await run(connect(context, settings))
-    const [{ pid }] = (await run(client.query('SELECT pg_backend_pid() AS pid'))).rows
     const monitored = namingBlockers(
       context,
-      lockMonitoring(pid, () => connect(context, settings)),
+      lockMonitoring(
+        () => transactions.pid,
+        () => connect(context, settings),
+      ),
     )
-    const query = (sql: string, values: unknown[] = []) => run(monitored(client.query(sql, values)))
-    await query(`SET TimeZone = 'UTC'; ${boundLockWaits}`)
-    if (currentSchema) await query("SELECT set_config('search_path', $1, false)", [currentSchema])
-    return new TableSink(context, databaseOf(query))
+    const transactions: Transactions = new Transactions(
+      (statement, values) => run(monitored(client.query(statement, values))),
+      localSettings({ TimeZone: 'UTC', lock_timeout: lockTimeout, search_path: currentSchema }),
+    )
+    return new TableSink(context, databaseOf(transactions))
   },
 })
 
@@ -160,27 +164,17 @@ const cascadingKeysQuery = `
     AND current_setting('session_replication_role') <> 'replica'`
 
 /** A statement that follows a lock must see what the lock's previous holder has committed. */
-const beginLocking = 'BEGIN ISOLATION LEVEL READ COMMITTED'
+const lockingMode = 'ISOLATION LEVEL READ COMMITTED'
+
+/** DDL and the end of a load work on a whole table. A timeout would end every attempt. */
+const unlimitedWork = withoutTimeouts(['statement_timeout', 'transaction_timeout'], 'transaction')
 
 function qualified({ schema, name }: TableName): string {
   return (schema === undefined ? [name] : [schema, name]).map(pg.escapeIdentifier).join('.')
 }
 
-function databaseOf(
-  query: (sql: string, values?: unknown[]) => Promise<pg.QueryResult>,
-): SinkDatabase {
-  async function enclose<T>(
-    [start, commit, undo]: [string, string, string],
-    action: () => Promise<T>,
-  ) {
-    await query(start)
-    const result = await action().catch(async (error) => {
-      await query(undo)
-      throw error
-    })
-    await query(commit)
-    return result
-  }
+function databaseOf(transactions: Transactions): SinkDatabase {
+  const query = (sql: string, values: unknown[] = []) => transactions.query(sql, values)
   return {
     execute: async (sql, parameters = []) =>
       (await query(sql, parameters.map(withSignedZero))).rowCount ?? 0,
@@ -198,15 +192,29 @@ function databaseOf(
     cascadingKeys: async (table) =>
       (await query(cascadingKeysQuery, [qualified(table)])).rows.map(({ name }) => name),
     exclusively: (lock, action) =>
-      enclose([beginLocking, 'COMMIT', 'ROLLBACK'], async () => {
-        await query(`SELECT pg_advisory_xact_lock(${lock})`)
+      transactions.run(lockingMode, async () => {
+        await query(`${unlimitedWork}; SELECT pg_advisory_xact_lock(${lock})`)
         return action()
       }),
-    atomically: (action) => enclose(['SAVEPOINT step', 'RELEASE step', 'ROLLBACK TO step'], action),
+    async atomically(action) {
+      await query('SAVEPOINT step')
+      const result = await action().catch(async (error) => {
+        await query('ROLLBACK TO step')
+        throw error
+      })
+      await query('RELEASE step')
+      return result
+    },
     async begin(locks) {
-      // Unlike those of rows, these locks write nothing, and do not starve an exclusive request.
-      const shares = locks.map((lock) => `; SELECT pg_advisory_xact_lock_shared(${lock})`)
-      await query(locks.length === 0 ? 'BEGIN' : beginLocking + shares.join(''))
+      if (locks.length === 0) return void (await transactions.begin())
+      // Unlike those of rows, these locks write nothing, and do not starve an exclusive request. A
+      // wait takes a second statement, because its blockers are found by the transaction's process.
+      const attempts = locks.map((lock) => `pg_try_advisory_xact_lock_shared(${lock})`)
+      const { locked } = await transactions.begin(lockingMode, [
+        `${attempts.join(' AND ')} AS locked`,
+      ])
+      if (locked) return
+      await query(locks.map((lock) => `SELECT pg_advisory_xact_lock_shared(${lock})`).join('; '))
     },
     shareClause: '',
     isAnyRunning: async (transactions) =>

@@ -7,7 +7,7 @@ import { sessionName } from '../session-name.ts'
  * Readers queue behind DDL that waits for a lock, so the wait is short. It must still outlast the
  * default `deadlock_timeout` of 1 s, only after which an autovacuum gives way.
  */
-export const boundLockWaits = "SET lock_timeout = '1200ms'"
+export const lockTimeout = '1200ms'
 
 /** Every user may read these columns, also those of other users' sessions. */
 const blockersQuery = `
@@ -21,14 +21,17 @@ const blockersQuery = `
 export const runningQuery = `
   SELECT FROM pg_locks WHERE virtualxid = ANY ($1) AND mode = 'ExclusiveLock' AND granted`
 
-/** @param pid The server's process for the sink's session. */
-export function lockMonitoring(pid: number, open: () => Promise<pg.Client>): LockMonitoring {
+/** @param pid Returns the server's process for the sink's present transaction. */
+export function lockMonitoring(
+  pid: () => number | undefined,
+  open: () => Promise<pg.Client>,
+): LockMonitoring {
   return {
     isTimeout: (error) => error instanceof pg.DatabaseError && error.code === '55P03',
     async connect() {
       const client = await open()
       return async () =>
-        (await client.query(blockersQuery, [pid])).rows.map(
+        (await client.query(blockersQuery, [pid()])).rows.map(
           (row): Blocker => ({ name: sessionName(row), transaction: row.transaction ?? undefined }),
         )
     },
