@@ -16,11 +16,15 @@ export const columnsQuery = `
   FROM types JOIN pg_type USING (oid) WHERE typtype <> 'd' AND typoutput <> 'array_out'::regproc`
 
 const maxPrecision = 1000
+/** The last field of a type such as `interval day to minute`. */
+const intervalUnits = ['year', 'month', 'day', 'hour', 'minute'] as const
 
 const fixedLimits: Readonly<Record<string, ColumnLimits>> = {
   smallint: integerLimits(16),
   integer: integerLimits(32),
   bigint: integerLimits(64),
+  // The server would wrap a negative number around.
+  oid: integerLimits(32, true),
   real: { kind: 'float', bits: 32 },
   'double precision': { kind: 'float', bits: 64 },
   money: { kind: 'decimal', whole: 17, scale: 2 },
@@ -53,6 +57,8 @@ function limitsOf(type: string): ColumnLimits {
     if (name === 'character') return { kind: 'characters', length: size }
     return { kind: 'decimal', whole: size - scale, scale }
   }
+  const unit = intervalUnits.find((it) => type.endsWith(` ${it}`))
+  if (unit !== undefined) return { kind: 'interval', unit }
   const kind = name === 'timestamp' ? name : 'time'
   return { kind, digits: size ?? 6, dropsZone: type.endsWith('without time zone') }
 }

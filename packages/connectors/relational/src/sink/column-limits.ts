@@ -4,7 +4,7 @@
  */
 import { type DataSchema, Decimal } from '@naru/data'
 import { formatFloat32 } from '@naru/data/internal'
-import type { SqlValue } from './sql-values.ts'
+import { parseInterval, type SqlValue } from './sql-values.ts'
 
 export type ColumnLimits =
   | { readonly kind: 'integer'; readonly min: bigint; readonly max: bigint }
@@ -15,8 +15,12 @@ export type ColumnLimits =
   | { readonly kind: 'characters' | 'bytes' | 'padded'; readonly length: number }
   /** `digits` of fractional seconds. */
   | { readonly kind: 'time' | 'timestamp'; readonly digits: number; readonly dropsZone?: boolean }
+  /** An interval that drops what is less than a `unit`. */
+  | { readonly kind: 'interval'; readonly unit: IntervalUnit }
   /** `json` keeps numbers as 64-bit integers or doubles. `unlimited` needs no check. */
   | { readonly kind: 'date' | 'json' | 'unlimited' }
+
+type IntervalUnit = 'year' | 'month' | 'day' | 'hour' | 'minute'
 
 export function integerLimits(bits: number, isUnsigned = false): ColumnLimits {
   const count = 2n ** BigInt(bits)
@@ -50,6 +54,8 @@ export function fits(limits: ColumnLimits, value: SqlValue, schema: DataSchema |
       return lengthOf(limits, value) === limits.length
     case 'date':
       return typeof value !== 'string' || !/\d[ T][0:.]*[1-9]/.test(value)
+    case 'interval':
+      return fitsInterval(limits.unit, String(value))
     case 'json':
       return typeof value !== 'string' || value.matchAll(jsonToken).every(([it]) => fitsJson(it))
     default: {
@@ -86,6 +92,14 @@ function fitsNumber(
   if (number.decimalPlaces() > (limits.scale ?? Infinity)) return false
   const double = number.toNumber()
   return number.eq(limits.bits === 64 ? double : formatFloat32(double))
+}
+
+function fitsInterval(unit: IntervalUnit, text: string): boolean {
+  const { months = 0n, days = 0n, nanos = 0n } = parseInterval(text) ?? {}
+  if (unit === 'hour' || unit === 'minute') {
+    return nanos % (unit === 'hour' ? 3_600_000_000_000n : 60_000_000_000n) === 0n
+  }
+  return nanos === 0n && (unit === 'day' || days === 0n) && (unit !== 'year' || months % 12n === 0n)
 }
 
 function fitsJson(token: string): boolean {

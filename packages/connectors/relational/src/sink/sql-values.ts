@@ -172,3 +172,19 @@ export function sqlValue(schema: DataSchema | null, value: Value): SqlValue {
   const isScalar = Decimal.isDecimal(value) || value instanceof Temporal.PlainTime
   return isScalar ? value.toString() : stringifyJson(value)
 }
+
+const isoInterval =
+  /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?)(\d+)(?:\.(\d{1,9}))?S)?)?$/
+
+/** Parses ISO 8601 or `H:MM:SS` to three counts, none of which converts to another. */
+export function parseInterval(
+  text: string,
+): { months: bigint; days: bigint; nanos: bigint } | undefined {
+  const iso = text.replace(/^(-?)(\d+):(\d\d):([\d.]+)$/, 'PT$1$2H$1$3M$1$4S')
+  const match = isoInterval.exec(iso)
+  if (match === null) return undefined
+  const part = (index: number) => BigInt(match[index] ?? 0)
+  const seconds = BigInt(`${match[6] ?? ''}${match[7] ?? 0}${(match[8] ?? '').padEnd(9, '0')}`)
+  const nanos = (part(4) * 60n + part(5)) * 60_000_000_000n + seconds
+  return { months: part(1) * 12n + part(2), days: part(3), nanos }
+}
