@@ -717,7 +717,7 @@ it('verify reports a replaced zero date as incomplete', async () => {
   await copy.startSink()
   expect(await copy.verify()).toEqual({
     code: 10,
-    posts: expect.stringMatching(/^incomplete.*zero dates in sent/),
+    posts: expect.stringMatching(/^incomplete.*change values of sent/),
   })
   await copy.source.sql("UPDATE posts SET sent = '1970-01-01'")
   expect(await copy.verify()).toEqual({ code: 0, posts: 'equal: ' })

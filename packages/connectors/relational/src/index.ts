@@ -67,7 +67,7 @@ export {
   tableVersionOf,
   type Versions,
 } from './capture/table-version.ts'
-export type { TableUpdate, TableVersions } from './capture/table-versions.ts'
+export { parseState, type TableUpdate, type TableVersions } from './capture/table-versions.ts'
 export {
   dateType,
   parseTime,

@@ -121,8 +121,11 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
    * worker calls this periodically for a metric, also while no task runs.
    */
   retainedBytes?(context: TaskContext<Keys>): Promise<number>
-  /** Connects for `naru connect verify`, beside the tasks and on any worker. */
-  openTables?(context: TaskContext<Keys>): Promise<SourceTables>
+  /**
+   * Connects for `naru connect verify`, beside the tasks and on any worker. `offsets` are the
+   * connector's committed ones.
+   */
+  openTables?(context: TaskContext<Keys>, offsets?: readonly SourceOffset[]): Promise<SourceTables>
   /** Interprets the committed offsets, without I/O, for the sinks that copy the tables. */
   tablesIn?(offsets: readonly SourceOffset[], config: ConfigOf<Keys>): readonly SourceTableState[]
 }

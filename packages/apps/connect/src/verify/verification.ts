@@ -100,8 +100,11 @@ export class Verification implements AsyncDisposable {
     )
     this.#sources = sources.map((source) => ({
       name: source.stored.name,
-      connections: new Connections(environment, source, (context) =>
-        (source.plan.connector as Required<SourcePlan['connector']>).openTables(context),
+      connections: new Connections(environment, source, async (context) =>
+        (source.plan.connector as Required<SourcePlan['connector']>).openTables(
+          context,
+          await environment.api.offsetAdmin.list(source.stored.name, environment.signal),
+        ),
       ),
       pipeline: new Pipeline(environment, source, sink),
       router: new Router(source.plan, sink.plan, environment.api.planner.plugins),

@@ -36,10 +36,7 @@ export async function openCopyDatabase(
     quote,
     fold: (identifier) => identifier,
     literal: (value) => (typeof value === 'bigint' ? String(value) : mysql.escape(value)),
-    async describe({ schema, name }) {
-      type Rows = { name: string; type: string }[]
-      return (await run(session.query<Rows>(describeQuery, [schema ?? null, name]))).map(columnOf)
-    },
+    describe: ({ schema, name }) => run(describeColumns(session, schema, name)),
     async *select(columns, from) {
       const queue = { ...context, config: { 'max.batch.size': 256 } }
       try {
@@ -49,6 +46,16 @@ export async function openCopyDatabase(
       }
     },
   }
+}
+
+/** None if the table does not exist. */
+export async function describeColumns(
+  session: Session,
+  database: string | undefined,
+  table: string,
+): Promise<CopyColumn[]> {
+  type Rows = { name: string; type: string }[]
+  return (await session.query<Rows>(describeQuery, [database ?? null, table])).map(columnOf)
 }
 
 function columnOf({ name, type }: { name: string; type: string }): CopyColumn {

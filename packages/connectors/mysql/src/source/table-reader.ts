@@ -2,6 +2,7 @@ import { abortable, type SourceTables, type TaskContext } from '@naru/connect-ap
 import { CapturedTables, LogCursor, readerContext } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { explainError } from '../errors.ts'
+import { describeColumns } from '../sink/copy-database.ts'
 import { type BinlogPosition, binlogPosition, currentPosition } from './binlog-position.ts'
 import { openChunkSession } from './chunk-session.ts'
 import { openSession, type sourceKeys } from './source-config.ts'
@@ -24,6 +25,8 @@ export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<
   return new CapturedTables(context, {
     session,
     explain,
+    describe: ({ source }) =>
+      describeColumns(status, String(source['db']), String(source['table'])),
     async estimateRows({ source }) {
       const [row] = await status.query(estimateQuery, [source['db'], source['table']])
       return Number(row?.['count'] ?? 0)

@@ -1,11 +1,17 @@
 import { isDeepStrictEqual } from 'node:util'
-import { abortable, type SourceTables, type TaskContext } from '@naru/connect-api'
+import {
+  abortable,
+  type SourceOffset,
+  type SourceTables,
+  type TaskContext,
+} from '@naru/connect-api'
 import { CapturedTables, LogCursor, readerContext } from '@naru/relational'
 import { explainError } from '../errors.ts'
+import { describeColumns } from '../sink/copy-database.ts'
 import { PostgresChunkSession } from './chunk-session.ts'
 import { lsnOf } from './lsn.ts'
-import { openSession } from './postgres-database.ts'
 import type { sourceKeys } from './source-config.ts'
+import { openSession } from './source-session.ts'
 import { readFacts } from './table-facts.ts'
 import {
   listTables,
@@ -20,10 +26,15 @@ const estimateQuery = `
   SELECT coalesce(sum(greatest(reltuples, 0)), 0) AS count FROM pg_class WHERE relkind = 'r'
   AND oid = ANY ($1::regclass::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::regclass)))`
 
-export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<SourceTables> {
+const nameOf = ({ from }: { from: string }): string => from.replace(/^ONLY /, '')
+
+export async function openTables(
+  task: TaskContext<typeof sourceKeys>,
+  offsets?: readonly SourceOffset[],
+): Promise<SourceTables> {
   // Only the task may alter the publication.
   const config = { ...task.config, 'publication.autocreate.mode': 'disabled' } as const
-  const context = readerContext<typeof sourceKeys>({ ...task, config })
+  const context = readerContext<typeof sourceKeys>({ ...task, config }, offsets)
   const explain = (error: unknown) => explainError(error, 'database.user and database.password')
   const client = await abortable(openSession(context), context.signal).catch((error) =>
     Promise.reject(explain(error)),
@@ -45,8 +56,9 @@ export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<
       }))
       return [...unpublished, ...unlogged]
     },
-    async estimateRows({ from }) {
-      const { rows } = await client.query(estimateQuery, [from.replace(/^ONLY /, '')])
+    describe: (table) => describeColumns(client, nameOf(table)),
+    async estimateRows(table) {
+      const { rows } = await client.query(estimateQuery, [nameOf(table)])
       return Math.round(Number(rows[0].count))
     },
     async isFollowed(facts, table) {

@@ -1,7 +1,13 @@
 /** Gives equal values the same text, whichever database or record they come from. */
 import { type DataSchema, stringifyJson, type Value } from '@naru/data'
 import { parseFloat32, shortestFloat32 } from '@naru/data/internal'
-import { type SqlType, type SqlValue, sqlType, sqlValue } from '../sink/sql-values.ts'
+import {
+  parseInterval,
+  type SqlType,
+  type SqlValue,
+  sqlType,
+  sqlValue,
+} from '../sink/sql-values.ts'
 
 /** How a column stores and prints its values. `char` ignores trailing spaces. */
 export type Storage =
@@ -83,7 +89,7 @@ function formatOf(field: SqlType, storage: Storage): (text: string) => string {
     case 'timestamp':
       return (text) => timestampText(text, kind === 'date')
     case 'time':
-      return (text) => text.replace(/(?:(\.\d*[1-9])0*|\.0+)?(?:Z|\+00)?$/, '$1')
+      return (text) => timeText(text)
     case 'interval':
       return intervalText
     case 'uuid':
@@ -140,6 +146,12 @@ function numberText(text: string, negativeZero = '0'): string {
   return `${sign}${digits.slice(0, point)}.${digits.slice(point)}`
 }
 
+/** PostgreSQL prints an offset of whole hours without minutes. */
+function timeText(text: string): string {
+  const short = text.replace(/(?<=\d)(?:Z|\+00(?::00)?|([+-]\d\d):00)$/, '$1')
+  return short.replace(/(?:(\.\d*[1-9])0*|\.0+)(?=[+-]|$)/, '$1')
+}
+
 const timestampPattern =
   /^(\d{4,}-\d\d-\d\d)(?:[ T](\d\d:\d\d:\d\d)(?:(\.\d*[1-9])0*|\.0+)?)?(?:Z|\+00)?( BC)?$/
 
@@ -151,17 +163,9 @@ function timestampText(text: string, isDate: boolean): string {
   return isDate && isMidnight ? `${date}${era}` : `${date} ${time}${fraction}${era}`
 }
 
-const isoInterval =
-  /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?)(\d+)(?:\.(\d{1,9}))?S)?)?$/
-
-/** Months, days and nanoseconds, none of which converts to another. */
 function intervalText(text: string): string {
-  const iso = text.replace(/^(-?)(\d+):(\d\d):([\d.]+)$/, 'PT$1$2H$1$3M$1$4S')
-  const match = isoInterval.exec(iso)
-  if (match === null) return text
-  const part = (index: number) => BigInt(match[index] ?? 0)
-  const nanos = BigInt(`${match[6] ?? ''}${match[7] ?? 0}${(match[8] ?? '').padEnd(9, '0')}`)
-  return `${part(1) * 12n + part(2)} ${part(3)} ${(part(4) * 60n + part(5)) * 60_000_000_000n + nanos}`
+  const parts = parseInterval(text)
+  return parts === undefined ? text : `${parts.months} ${parts.days} ${parts.nanos}`
 }
 
 const jsonToken = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi

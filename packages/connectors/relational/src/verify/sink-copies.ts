@@ -201,7 +201,10 @@ function textsOf(bindings: readonly Binding[], cells: readonly Cell[]): (string 
   })
 }
 
-function bind({ name: field, schema }: Cell, column: CopyColumn | undefined): Binding {
+export function bind(
+  { name: field, schema }: Pick<Cell, 'name' | 'schema'>,
+  column: CopyColumn | undefined,
+): Binding {
   const type = schema === null ? ({ kind: 'string' } as const) : sqlType(schema)
   const natural = storageOf(type)
   const { storage = natural, decode, split } = column ?? {}

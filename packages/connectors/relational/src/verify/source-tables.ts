@@ -4,12 +4,14 @@
  * yield the records that a snapshot would. Each table also has two samples, a read and an update of
  * one row, which show where transforms route it and which fields vary between events.
  */
+import { isDeepStrictEqual } from 'node:util'
 import {
   abortable,
   ConnectError,
   type ConnectRecord,
   RetriableError,
   type RowKey,
+  type SourceOffset,
   type SourcePosition,
   type SourceRow,
   type SourceTable,
@@ -24,18 +26,22 @@ import type { CaptureConfig, CaptureContext } from '../capture/capture-config.ts
 import type { Row } from '../capture/captured-table.ts'
 import { type ChangeEvent, changeEventOf } from '../capture/envelope.ts'
 import { nameFilter } from '../capture/filters.ts'
-import { changeTopic } from '../capture/names.ts'
+import { adjustName, changeTopic } from '../capture/names.ts'
 import { overrideOf } from '../capture/select-overrides.ts'
 import type { ChunkSession, ChunkTable } from '../incremental/chunk-session.ts'
 import { compareKey } from '../incremental/read-chunk.ts'
 import type { ChunkKey } from '../incremental/snapshot-queue.ts'
 import { sqlType } from '../sink/sql-values.ts'
+import { findingChangedValues } from './changed-values.ts'
 import { KeyLookup, keysPerQuery, lookUp, sampleOf, selectRows, slices } from './key-lookup.ts'
+import type { CopyColumn } from './sink-copies.ts'
 
 /** A database whose tables are read, but not its log. */
 export interface TableReader<Raw> {
   readonly session: ChunkSession<Raw>
   listUncaptured?(): Promise<readonly Omit<UncapturedTable, 'topic'>[]>
+  /** The types in which the database stores the table's columns. */
+  describe(table: ChunkTable<Raw>): Promise<readonly CopyColumn[]>
   estimateRows(table: ChunkTable<Raw>): Promise<number>
   /** Returns a test of whether an offset is past every change that is visible now. */
   watermark(): Promise<(offset: SourcePosition) => Promise<boolean>>
@@ -53,14 +59,18 @@ const rowsPerQuery = 50_000
 const lockAttempts = 10
 const lockRetryMs = 250
 
-/** The context of a source that has no offsets, and skips no row. */
-export function readerContext<Keys>(context: TaskContext<Keys>): SourceTaskContext<Keys> {
+/** The context of a source that stores no offsets, and skips no row. */
+export function readerContext<Keys>(
+  context: TaskContext<Keys>,
+  offsets: readonly SourceOffset[] = [],
+): SourceTaskContext<Keys> {
   return {
     ...context,
     // The events of a small batch become garbage before they are promoted to the old generation.
     config: { ...context.config, 'max.batch.size': 256 },
     exactlyOnce: false,
-    offset: async () => undefined,
+    offset: async (partition) =>
+      offsets.find((it) => isDeepStrictEqual({ ...it.partition }, partition))?.offset ?? undefined,
     readTopic: async () => [],
     requestCommit() {},
     reportDropped() {},
@@ -75,8 +85,8 @@ export class CapturedTables<Raw> implements SourceTables {
   readonly #reader: TableReader<Raw>
   /** By the name in events, the table itself or its partitions. */
   #parts: Map<string, string[]> | undefined
-  /** By table, the columns in which a scan has found a zero date since the table was opened. */
-  readonly #zeroDates = new Map<string, Set<string>>()
+  /** By table, the columns in which a scan has found a changed value since it was opened. */
+  readonly #changed = new Map<string, Set<string>>()
 
   constructor(context: CaptureContext, reader: TableReader<Raw>) {
     this.#context = context
@@ -112,13 +122,13 @@ export class CapturedTables<Raw> implements SourceTables {
     const sample = sampleOf(first)
     const shape = shapeOf(sample)
     const omittedColumns = [...first.table.shape.omitted, ...(first.unlogged ?? [])]
-    const zeroDates = new Set<string>()
-    this.#zeroDates.set(name, zeroDates)
+    const changed = new Set<string>()
+    this.#changed.set(name, changed)
     return {
       estimatedRows,
       samples: [sample, asLaterUpdate(sample)],
       omittedColumns,
-      losses: () => lossesOf(this.#context.config, name, omittedColumns, [...zeroDates]),
+      losses: () => lossesOf(this.#context.config, name, omittedColumns, [...changed]),
       problem: problemOf(this.#context.config, name, first),
       scan: (keys) => this.#scan(parts, shape, keys),
     }
@@ -193,6 +203,7 @@ export class CapturedTables<Raw> implements SourceTables {
     }
     const { key, table, source } = from
     const lookup = KeyLookup.of(from)
+    const check = await this.#checkOf(from)
     const sql = `${selectRows(from, conditionOf(from))}
       ORDER BY ${key.map(({ name }) => session.quote(name))} LIMIT ${rowsPerQuery}`
     let count = 0
@@ -201,7 +212,7 @@ export class CapturedTables<Raw> implements SourceTables {
       for await (const rows of session.stream(sql)) {
         const records: ConnectRecord[] = []
         for (const row of rows) table.read(records, row, source)
-        for (const column of table.zeroDateColumns) this.#zeroDates.get(table.name)?.add(column)
+        for (const [at, record] of records.entries()) check(rows[at] as Row<Raw>, record)
         count += rows.length
         last = rows.at(-1) ?? last
         yield rows.map((row, at) => ({
@@ -216,6 +227,17 @@ export class CapturedTables<Raw> implements SourceTables {
     }
     await this.#run(session.rollback())
     return count < rowsPerQuery ? undefined : last?.slice(-key.length).map(String)
+  }
+
+  async #checkOf(from: ChunkTable<Raw>) {
+    const names = [...from.columns.keys()]
+    const mode = this.#context.config['field.name.adjustment.mode']
+    const columns = (await this.#run(this.#reader.describe(from))).flatMap((column) => {
+      const index = names.indexOf(column.name)
+      return index < 0 ? [] : { ...column, index, field: adjustName(column.name, mode) }
+    })
+    const changed = this.#changed.get(from.table.name) as Set<string>
+    return findingChangedValues<Raw>(sampleOf(from), columns, changed)
   }
 
   async #begin(part: string): Promise<ChunkTable<Raw>> {
@@ -241,7 +263,7 @@ function lossesOf(
   config: CaptureConfig,
   table: string,
   omitted: readonly string[],
-  zeroDates: readonly string[],
+  changed: readonly string[],
 ): string[] {
   const isRequested = nameFilter(config['column.include.list'], config['column.exclude.list'])
   const lost = omitted.filter((column) => isRequested(`${table}.${column}`))
@@ -251,8 +273,10 @@ function lossesOf(
       `The source does not capture ${lost.join(', ')} (generated, unpublished or of an unsupported type). To accept that, use column.exclude.list`,
     )
   }
-  if (zeroDates.length > 0) {
-    losses.push(`The copy has null or 1970-01-01 for the zero dates in ${zeroDates.join(', ')}`)
+  if (changed.length > 0) {
+    losses.push(
+      `The source's events change values of ${changed.join(', ')}. Check its settings for those types, such as time.precision.mode`,
+    )
   }
   return losses
 }
