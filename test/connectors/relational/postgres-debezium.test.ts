@@ -49,7 +49,7 @@ const transactions = [
 ]
 
 const variants: Record<string, Config> = {
-  default: { 'skipped.operations': 't' },
+  default: { 'skipped.operations': 't', 'interval.handling.mode': 'numeric' },
   text: {
     'decimal.handling.mode': 'string',
     'binary.handling.mode': 'hex',
@@ -130,6 +130,8 @@ it('emits the same keys, values and schemas as Debezium', { timeout: 400_000 }, 
   await db.sql(`${schema}; CREATE PUBLICATION dbz_publication FOR ALL TABLES`)
   const configs = Object.entries(variants).map(([name, config]) => ({
     ...config,
+    // Debezium drops the offset of the one and the length of the other.
+    'column.exclude.list': 'public.types.(timetz|varbit)',
     'topic.prefix': name,
     'slot.name': name,
   }))

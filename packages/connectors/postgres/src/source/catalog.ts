@@ -9,8 +9,9 @@ import type pg from 'pg'
 import { type CatalogColumn, type CatalogTable, readCatalogTable } from './catalog-columns.ts'
 import { columnDefault, initialValue } from './column-values.ts'
 import { eventSourceSchema } from './event-source.ts'
+import { keptTypes } from './kept-types.ts'
 import type { Relation } from './pgoutput.ts'
-import { columnType, type PostgresType } from './postgres-types.ts'
+import { columnType, dependsOnTopic, type PostgresType } from './postgres-types.ts'
 import type { SourceContext } from './source-config.ts'
 import {
   ancestorsExpression,
@@ -169,9 +170,16 @@ export class Catalog {
   ): Promise<Description> {
     const { config } = this.#context
     const facts = this.#columnsAsOfChange(relation.oid, current)
+    const primaryKey = this.#keyOf(relation, current, facts, lastKey)
+    const tableName = qualifiedName(name)
     const columns: Column<string>[] = []
     for (const { name, typeOid, typeModifier } of relation.columns) {
-      const type = columnType(config, await this.#typeOf(typeOid), typeModifier)
+      const declared = await this.#typeOf(typeOid)
+      const kept = dependsOnTopic(declared) ? await keptTypes(this.#context, tableName) : undefined
+      const type = columnType(config, declared, typeModifier, {
+        isKey: primaryKey.includes(name),
+        hasHad: (semantic) => kept?.(name, semantic) === true,
+      })
       const column = facts.find((candidate) => candidate.name === name)
       const origin = column && this.#originOf(relation.oid, column, typeOid, current.isRewritten)
       // Omit a default that may be newer than the change, since converters put it in place of
@@ -190,13 +198,12 @@ export class Catalog {
         unavailable: type && unavailableValue(type.schema, config['unavailable.value.placeholder']),
       })
     }
-    const primaryKey = this.#keyOf(relation, current, facts, lastKey)
     const isPartial = isLogged && relation.identity === 'f' && current.hasPartialPartitions
     const isInIdentity = relation.columns.map((column) =>
       isPartial ? primaryKey.includes(column.name) : column.isKey,
     )
     const table = new CapturedTable(this.#context, {
-      name: qualifiedName(name),
+      name: tableName,
       columns,
       primaryKey,
       isKeyLocal: name.oid !== relation.oid && !current.isKeyInherited,

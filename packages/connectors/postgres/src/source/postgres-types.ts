@@ -16,7 +16,13 @@ import {
 } from '@naru/relational'
 import { parse as parseArray } from 'postgres-array'
 import type { SourceConfig } from './source-config.ts'
-import { formatZonedTimestamp, intervalType, zonedTime } from './time-types.ts'
+import {
+  formatZonedTimestamp,
+  intervalType,
+  microDuration,
+  utcTime,
+  zonedTime,
+} from './time-types.ts'
 
 /** A row of `pg_type`. */
 export interface PostgresType {
@@ -28,6 +34,13 @@ export interface PostgresType {
   readonly labels: readonly string[]
   /** The element type of an array, or the base type of a domain. */
   readonly inner?: PostgresType | undefined
+}
+
+/** What the events of a column must stay compatible with. */
+export interface Usage {
+  readonly isKey: boolean
+  /** Whether its topic already has it with a semantic type (kept-types.ts). */
+  hasHad(type: string): boolean
 }
 
 const { string } = primitiveTypes
@@ -73,17 +86,22 @@ const fixedTypes = new Map<string, ColumnType>([
   ['uuid', namedString('io.debezium.data.Uuid')],
   ['ltree', namedString('io.debezium.data.Ltree')],
   ['tsvector', namedString('io.debezium.data.Tsvector')],
-  ['timetz', zonedTime],
   ['point', point],
 ])
+
+/** Whether `columnType` asks what the topic has had. */
+export function dependsOnTopic({ name, inner }: PostgresType): boolean {
+  return inner === undefined ? name === 'interval' || name === 'varbit' : dependsOnTopic(inner)
+}
 
 /** Returns undefined if the type is not supported. `modifier` is -1 if the column has none. */
 export function columnType(
   config: SourceConfig,
   type: PostgresType,
   modifier: number,
+  usage: Usage,
 ): ColumnType | undefined {
-  const known = knownType(config, type, modifier)
+  const known = knownType(config, type, modifier, usage)
   const mode = config['include.unknown.datatypes']
   if (known !== undefined || mode === 'false') return known
   return mode === '' ? string : from(binaryType(config), (text) => Buffer.from(text))
@@ -93,12 +111,13 @@ function knownType(
   config: SourceConfig,
   type: PostgresType,
   modifier: number,
+  usage: Usage,
 ): ColumnType | undefined {
   if (type.kind === 'e') return enumType(type.labels)
   if (type.kind === 'r') return string
   if (type.inner !== undefined) {
-    if (type.kind === 'd') return knownType(config, type.inner, type.modifier)
-    const items = knownType(config, type.inner, modifier)
+    if (type.kind === 'd') return knownType(config, type.inner, type.modifier, usage)
+    const items = knownType(config, type.inner, modifier, usage)
     return items && arrayType(items)
   }
   const precision = modifier < 0 ? 6 : modifier
@@ -110,10 +129,12 @@ function knownType(
     case 'bytea':
       return from(binaryType(config), (text) => Buffer.from(text.slice(2), 'hex'))
     case 'bit':
-    case 'varbit':
-      return modifier === 1
-        ? boolean
-        : from(bitsType(modifier < 0 ? 2 ** 31 - 1 : modifier), parseBits)
+    case 'varbit': {
+      if (modifier === 1) return boolean
+      const bits = from(bitsType(modifier < 0 ? 2 ** 31 - 1 : modifier), parseBits)
+      // Debezium's type does not have the length of each value.
+      return type.name === 'bit' || usage.hasHad(bits.schema.name as string) ? bits : string
+    }
     case 'date':
       return dateType(config)
     case 'time':
@@ -122,8 +143,10 @@ function knownType(
       return timestampType(config, precision)
     case 'timestamptz':
       return zonedTimestampType((text) => formatZonedTimestamp(text, precision))
+    case 'timetz':
+      return usage.isKey ? utcTime : zonedTime
     case 'interval':
-      return intervalType(config)
+      return intervalType(config, usage.hasHad(microDuration))
     default:
       return fixedTypes.get(type.name)
   }

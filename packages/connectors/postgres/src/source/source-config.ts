@@ -108,10 +108,11 @@ export const sourceKeys = {
   ...ignoredKeys("Only Debezium's MySQL connector reads it.", 'database.server.id'),
   'interval.handling.mode': {
     type: 'string',
-    default: 'numeric',
-    oneOf: ['numeric', 'string'],
+    default: '',
+    oneOf: ['', 'numeric', 'string'],
     isCaseInsensitive: true,
-    documentation: 'Represents intervals as approximate microseconds, or exactly in ISO 8601.',
+    documentation:
+      '`string` is exact ISO 8601, and `numeric` is approximate microseconds. Default: `string`, unless the topic already has microseconds.',
   },
   'include.unknown.datatypes': {
     type: 'string',

@@ -1,5 +1,6 @@
 /** The time types that only PostgreSQL has. Sessions use UTC and the ISO styles. */
 
+import { DataError } from '@naru/connect-api'
 import { type ColumnType, namedString, parseTime, primitiveTypes } from '@naru/relational'
 import type { SourceConfig } from './source-config.ts'
 
@@ -20,8 +21,15 @@ export function formatZonedTimestamp(text: string, precision: number): string {
   return `${year}${monthAndDay}T${time}${decimals}Z`
 }
 
-/** Normalized to UTC. */
-export const zonedTime = namedString('io.debezium.time.ZonedTime', (text) => {
+const zonedTimeName = 'io.debezium.time.ZonedTime'
+
+/** Keeps the offset, which is part of the value: 12:00+01 does not equal 11:00+00. */
+export const zonedTime = namedString(zonedTimeName, (text) =>
+  text.replace(/[+-]\d\d$/, (offset) => (offset === '+00' ? 'Z' : `${offset}:00`)),
+)
+
+/** For a key, whose bytes must remain those that Debezium and existing topics have. */
+export const utcTime = namedString(zonedTimeName, (text) => {
   const [time = '', sign, zone] = text.split(/([+-])/)
   const offset = parseTime(`${zone}:00:00`.slice(0, 8)) * (sign === '-' ? -1 : 1)
   const micros = (parseTime(time) - offset + microsPerDay) % microsPerDay
@@ -35,21 +43,33 @@ const intervalPattern =
 /** A year has 365.25 days, and a month is a twelfth of it. */
 const secondsPerUnit = [31_557_600n, 2_629_800n, 86_400n, 3600n, 60n]
 
-export function intervalType(config: SourceConfig): ColumnType {
-  const fieldsOf = (text: string) => {
-    const match = intervalPattern.exec(text)
-    if (match === null) throw new Error(`${text} is not a finite interval`)
-    return match.slice(1).map((field) => field ?? '0')
-  }
-  if (config['interval.handling.mode'] === 'string') {
-    return namedString('io.debezium.time.Interval', (text) => {
-      const [years, months, days, hours, minutes, seconds] = fieldsOf(text)
-      return `P${years}Y${months}M${days}DT${hours}H${minutes}M${seconds}S`
-    })
-  }
+export const microDuration = 'io.debezium.time.MicroDuration'
+
+/** Years, months, days, hours, minutes and seconds. */
+function fieldsOf(text: string): string[] {
+  const match = intervalPattern.exec(text)
+  if (match === null) throw new Error(`${text} is not a finite interval`)
+  return match.slice(1).map((field) => field ?? '0')
+}
+
+const isoInterval = namedString('io.debezium.time.Interval', (text) => {
+  if (text.endsWith('infinity')) return text
+  const [years, months, days, hours, minutes, seconds] = fieldsOf(text)
+  return `P${years}Y${months}M${days}DT${hours}H${minutes}M${seconds}S`
+})
+
+/** @param wasNumeric Whether the column's topic has microseconds already. */
+export function intervalType(config: SourceConfig, wasNumeric: boolean): ColumnType {
+  const mode = config['interval.handling.mode']
+  if (mode === 'string' || (mode === '' && !wasNumeric)) return isoInterval
   return {
-    schema: { ...primitiveTypes.int64.schema, name: 'io.debezium.time.MicroDuration', version: 1 },
+    schema: { ...primitiveTypes.int64.schema, name: microDuration, version: 1 },
     convert(text) {
+      if (mode === '' && !text.startsWith('PT')) {
+        throw new DataError(`the topic has intervals as microseconds, which cannot hold ${text}`, {
+          hint: 'Set interval.handling.mode to string, or to numeric to accept approximate values.',
+        })
+      }
       const fields = fieldsOf(text)
       const whole = secondsPerUnit.reduce(
         (sum, unit, at) => sum + unit * BigInt(fields[at] ?? 0),
