@@ -18,9 +18,11 @@ import { descriptionScenarios, recordWarnings } from './postgres-descriptions.ts
 import { identityScenarios } from './postgres-identities.ts'
 import { postgresDialect, postgresPolling } from './postgres-polling.ts'
 import { publicationScenarios } from './postgres-publication.ts'
+import { poolerScenarios, timeoutScenarios } from './postgres-sessions.ts'
 import { postgresSignalDialect, postgresSignals } from './postgres-signals.ts'
 import { createTypesTable, insertTypes, toastedText } from './postgres-types.ts'
 import { unseenScenarios } from './postgres-unseen.ts'
+import { valueScenarios } from './postgres-values.ts'
 import { signalScenarios } from './signal-scenarios.ts'
 import { record, replicaConfig, sinkScenarios, upsert } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
@@ -49,6 +51,7 @@ describe('PostgresSource', () => {
   descriptionScenarios(createDatabase)
   migrationScenarios(createDatabase, postgresMigrations)
   unseenScenarios(createDatabase)
+  valueScenarios(createDatabase)
   describe('with the default publication', () => publicationScenarios(createDatabase))
   describe('with rules for replica identities', () =>
     identityScenarios(() => createManagedDatabase(server.connection)))
@@ -394,11 +397,10 @@ describe('PostgresSink', () => {
     await using db = await createDatabase()
     await db.sql(`${createTypesTable}; ${insertTypes(1)}`)
     // The sink does not restore these types from their representation in events.
-    const lossy = ['bit', 'bits', 'varbit', 'point', 'composite', 'hstore', 'timetz']
+    const lossy = ['bit', 'bits', 'point', 'composite', 'hstore']
     const source = db.source({
       'table.include.list': 'public.types',
       'column.exclude.list': `public.types.(${lossy.join('|')})`,
-      'interval.handling.mode': 'string',
     })
     const snapshot = await readSnapshot(source)
     await db.sql(
@@ -490,6 +492,10 @@ describe('PostgresSink', () => {
   })
 })
 
+describe('behind PgBouncer in transaction mode', () => poolerScenarios(() => server.connection))
+
+describe('with timeouts for the database', () => timeoutScenarios(createDatabase))
+
 describe('in a Connect cluster', () => {
   it('reports the lag of a source, and its retained WAL even while it is stopped', async () => {
     await using db = await createDatabase()
@@ -534,10 +540,7 @@ describe('in a Connect cluster', () => {
     const microsecond = "interval '1 microsecond'"
     await checkVerification(source, target, {
       sourceClass: 'PostgresSource',
-      sourceConfig: {
-        'interval.handling.mode': 'string',
-        'column.exclude.list': 'public.types.composite',
-      },
+      sourceConfig: { 'column.exclude.list': 'public.types.composite' },
       setUp: `${createTypesTable}; ${insertTypes(1)}`,
       damage: {
         bool: 'NOT bool',

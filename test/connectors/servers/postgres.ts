@@ -1,19 +1,27 @@
 /** PostgreSQL, configured for logical replication. */
 import pg from 'pg'
 import { fromConda } from './install.ts'
-import { host, Server } from './server.ts'
+import { type Command, host, Server } from './server.ts'
 
 const credentials = { user: 'naru', password: 'naru-postgres-secret' }
 
 export const installPostgres = () => fromConda('postgresql=18.6')
 
-export async function startPostgres() {
+export interface PostgresOptions {
+  /** Returns the commands that fill the directory `data`, in place of `initdb`. */
+  copy?(bin: string): readonly Command[]
+  /** Further settings, as in `hot_standby_feedback=on`. */
+  readonly settings?: readonly string[]
+}
+
+export async function startPostgres(options: PostgresOptions = {}) {
   const bin = `${await installPostgres()}/bin`
   return Server.create('postgres', { unprivileged: true }, async (server) => {
     const connection = { host, port: await server.reservePort(), ...credentials }
     await server.run(['sh', '-c', `echo ${credentials.password} > password`])
     const initdb = `-D data -U ${credentials.user} --pwfile password -A scram-sha-256 -E UTF8 --no-locale -N`
-    await server.run([`${bin}/initdb`, ...initdb.split(' ')])
+    for (const command of options.copy?.(bin) ?? [[`${bin}/initdb`, ...initdb.split(' ')]])
+      await server.run(command)
     const settings = [
       `listen_addresses=${host}`,
       `port=${connection.port}`,
@@ -23,6 +31,7 @@ export async function startPostgres() {
       'max_prepared_transactions=2',
       // The page cache survives a killed process.
       'fsync=off',
+      ...(options.settings ?? []),
     ]
     await server.launch({
       commands: [[`${bin}/postgres`, '-D', 'data', ...settings.map((entry) => `--${entry}`)]],

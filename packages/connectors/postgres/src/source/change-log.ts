@@ -27,6 +27,7 @@ import type pg from 'pg'
 import type { Catalog, Description } from './catalog.ts'
 import { CatalogWatcher } from './catalog-watcher.ts'
 import { eventSource } from './event-source.ts'
+import { afterCommit, type Commit } from './log-history.ts'
 import { formatLsn, lsnOf } from './lsn.ts'
 import { decodeRows, type LogMessage, type Relation, type RowMessage } from './pgoutput.ts'
 import type { ReplicationStream } from './replication-stream.ts'
@@ -67,6 +68,7 @@ export class ChangeReader {
   readonly #records: ConnectRecord[] = []
   #transaction: EventSource = {}
   #xid = 0
+  #commit: Required<Commit> = { lsn: 0n, micros: 0n }
   #previousEnd = 'null'
   #lastRelation: number | undefined
   /**
@@ -151,18 +153,19 @@ export class ChangeReader {
       transactions.begin(`${message.xid}:${message.commitLsn}`, Number(message.micros / 1000n))
       this.#transaction = eventSource(this.#context.config, message.micros, message.xid)
       this.#xid = Number(message.xid)
+      this.#commit = { lsn: message.commitLsn, micros: message.micros }
       if (cursor.isRepeating) this.#writtenKeys = undefined
       else if (this.#writtenKeys?.size !== 0) this.#writtenKeys = new Set()
     } else if (message.kind === 'origin') {
       this.#transaction = { ...this.#transaction, origin: message.name, origin_lsn: message.lsn }
     } else if (message.kind === 'commit') {
-      cursor.advance({ lsn: message.endLsn })
+      cursor.advance(afterCommit(cursor.position, this.#commit, message.endLsn))
       transactions.end(this.#records)
       this.#previousEnd = `"${message.endLsn}"`
     } else if (!cursor.isInTransaction && message.lsn > lsnOf(cursor.position)) {
       // A keepalive advances the offset while the captured tables are idle. The server would
       // otherwise have to retain all the log that other tables write.
-      cursor.advance({ lsn: message.lsn })
+      cursor.advance({ ...cursor.position, lsn: message.lsn })
     }
   }
 

@@ -16,36 +16,21 @@ import {
   type Snapshot,
   sourceLockOf,
 } from '@naru/relational'
-import { type Client, connect, disconnect } from '../connection.ts'
+import { type Client, disconnect } from '../connection.ts'
 import { lostSlotHint } from '../errors.ts'
 import { sessionName } from '../session-name.ts'
 import { Catalog } from './catalog.ts'
 import { ChangeReader } from './change-log.ts'
 import { PostgresChunkSession } from './chunk-session.ts'
+import { findMissingCommit, readHistory } from './history-queries.ts'
+import { positionAt, type Resumption, resume } from './log-history.ts'
 import { formatLsn, lsnOf, parseLsn } from './lsn.ts'
 import { preparePublication } from './publication.ts'
 import { ReplicationStream } from './replication-stream.ts'
 import type { SourceContext, sourceKeys } from './source-config.ts'
+import { openSession } from './source-session.ts'
 import { qualifiedName, tableFilter } from './table-list.ts'
 import { snapshotTables } from './table-snapshot.ts'
-
-/**
- * Fixes the text format of values. Row security raises an error instead of hiding rows.
- * The replication stream depends on warnings.
- */
-const sessionSettings = [
-  'TimeZone=UTC',
-  'DateStyle=ISO',
-  'IntervalStyle=iso_8601',
-  'extra_float_digits=3',
-  'bytea_output=hex',
-  'lc_monetary=C',
-  'row_security=off',
-  'client_min_messages=warning',
-  'jit=off',
-  'statement_timeout=0',
-  'idle_in_transaction_session_timeout=0',
-]
 
 const endOfLog = `CASE WHEN pg_is_in_recovery()
   THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END`
@@ -66,7 +51,10 @@ interface Slot {
   readonly isFailover: boolean | undefined
 }
 
-/** A position is `{ lsn }`: the transactions that committed before the LSN have been read. */
+/**
+ * The transactions that committed before a position's `lsn` have been read. log-history.ts explains
+ * its other fields.
+ */
 export class PostgresDatabase implements ChangeSource<string> {
   readonly #context: SourceContext
   readonly #client: Client
@@ -103,26 +91,45 @@ export class PostgresDatabase implements ChangeSource<string> {
     return Number((await this.#client.query(select)).rows[0].ms)
   }
 
-  async findGap(position: SourcePosition): Promise<ConnectError | undefined> {
+  async findGap(offset: SourcePosition): Promise<ConnectError | undefined> {
+    const session = await openSession(this.#context, { replication: 'database' })
+    try {
+      const resumption = await this.#resume(session, offset)
+      if (resumption instanceof ConnectError) return resumption
+      if (resumption.expected.length > 0) await this.#waitForSlot(this.#context.signal)
+      const missing = await findMissingCommit(this.#context, session, resumption.expected)
+      const commit = missing && `the delivered transaction at ${formatLsn(missing.lsn)}`
+      return commit === undefined
+        ? undefined
+        : this.#gap(`belongs to a restored or promoted server, whose log lacks ${commit}`)
+    } finally {
+      disconnect(session)
+    }
+  }
+
+  async #resume(session: Client, offset: SourcePosition): Promise<Resumption | ConnectError> {
     const slot = await this.#findSlot()
-    const gap = (reason: string) =>
-      new ConnectError(`Replication slot ${this.#slotName} ${reason}`, { hint: lostSlotHint })
-    if (slot === undefined) return gap('no longer exists')
-    if (slot.isInvalidated) return gap('was invalidated by the server; see max_slot_wal_keep_size')
-    const [lsn, end] = [lsnOf(position), await this.#endOfLog()]
-    const stored = `the stored offset ${formatLsn(lsn)}`
-    if (lsn > end) return gap(`belongs to a log that ends at ${formatLsn(end)}, before ${stored}`)
-    if (slot.confirmed <= lsn) return undefined
-    return gap(`was recreated or advanced: it is at ${formatLsn(slot.confirmed)}, after ${stored}`)
+    if (slot === undefined) return this.#gap('no longer exists')
+    if (slot.isInvalidated) {
+      return this.#gap('was invalidated by the server; see max_slot_wal_keep_size')
+    }
+    const log = { confirmed: slot.confirmed, end: await this.#endOfLog() }
+    const resumption = resume(offset, await readHistory(session), log)
+    return typeof resumption === 'string' ? this.#gap(resumption) : resumption
+  }
+
+  #gap(reason: string): ConnectError {
+    return new ConnectError(`Replication slot ${this.#slotName} ${reason}`, { hint: lostSlotHint })
   }
 
   async initialPosition(): Promise<SourcePosition> {
     const slot = await this.#usableSlot()
-    if (slot !== undefined) return { lsn: slot.confirmed }
     const session = await openSession(this.#context, { replication: 'database' })
-    const created = await this.#createSlot(session, false, 'NOEXPORT_SNAPSHOT')
+    const create = () => this.#createSlot(session, false, 'NOEXPORT_SNAPSHOT')
+    const lsn = slot?.confirmed ?? parseLsn((await create()).consistent_point)
+    const history = await readHistory(session)
     disconnect(session)
-    return { lsn: parseLsn(created.consistent_point) }
+    return positionAt(history, lsn)
   }
 
   /** Only a new slot exports a snapshot, so a temporary one stands in if the slot exists. */
@@ -131,6 +138,8 @@ export class PostgresDatabase implements ChangeSource<string> {
       this.#context.config['snapshot.mode'] === 'initial_only' ||
       (await this.#usableSlot()) !== undefined
     const exporter = await openSession(this.#context, { replication: 'database' })
+    // Any later command would end the exported snapshot.
+    const history = await readHistory(exporter)
     const created = await this.#createSlot(exporter, isTemporary, 'EXPORT_SNAPSHOT')
     const reader = await openSession(this.#context)
     await reader.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
@@ -144,7 +153,7 @@ export class PostgresDatabase implements ChangeSource<string> {
       monitor[Symbol.dispose]()
       disconnect(reader)
     }
-    return { position: { lsn }, tables, monitor, release }
+    return { position: positionAt(history, lsn), tables, monitor, release }
   }
 
   async listTables(): Promise<string[]> {
@@ -158,8 +167,9 @@ export class PostgresDatabase implements ChangeSource<string> {
     const client = await openSession(this.#context, { replication: 'database' })
     await this.#waitForSlot(this.#context.signal)
     // The server would silently start at the slot's position if it has moved during the snapshot.
-    const gap = await this.findGap(cursor.position)
-    if (gap !== undefined) throw gap
+    const resumption = await this.#resume(client, cursor.offset)
+    if (resumption instanceof ConnectError) throw resumption
+    cursor.advance(resumption.position)
     if (this.#context.config['slot.failover']) await this.#enableFailover(client)
     const stream = await ReplicationStream.open(this.#context, client, lsnOf(cursor.position))
     return {
@@ -214,6 +224,13 @@ export class PostgresDatabase implements ChangeSource<string> {
   async #enableFailover(replication: Client): Promise<void> {
     const isFailover = (await this.#findSlot())?.isFailover
     if (isFailover === undefined) throw new ConnectError('slot.failover requires PostgreSQL 17')
+    const [{ synchronized_standby_slots: standbys }] = (
+      await this.#client.query('SHOW synchronized_standby_slots')
+    ).rows
+    if (standbys === '') {
+      const hint = 'Set synchronized_standby_slots, or a failover can leave a gap.'
+      this.#context.logger.warn('standby-not-awaited', { slot: this.#slotName, hint })
+    }
     if (isFailover) return
     await replication.query(`ALTER_REPLICATION_SLOT "${this.#slotName}" (FAILOVER true)`)
   }
@@ -280,25 +297,4 @@ export async function retainedBytes(context: TaskContext<typeof sourceKeys>): Pr
   const { rows } = await client.query(select, [context.config['slot.name']])
   await client.end()
   return Number(rows[0]?.bytes ?? 0)
-}
-
-export function openSession(
-  context: TaskContext<typeof sourceKeys>,
-  mode: { replication?: 'database' } = {},
-) {
-  const { config } = context
-  return connect(context, {
-    host: config['database.hostname'],
-    port: config['database.port'],
-    database: config['database.dbname'],
-    user: config['database.user'],
-    password: config['database.password'],
-    sslMode: config['database.sslmode'],
-    sslRootCert: config['database.sslrootcert'],
-    sslCert: config['database.sslcert'],
-    sslKey: config['database.sslkey'],
-    sslPassword: config['database.sslpassword'],
-    options: sessionSettings.map((setting) => `-c ${setting}`).join(' '),
-    ...mode,
-  })
 }
