@@ -22,6 +22,7 @@ import { startSeaweedFs } from '../connectors/servers/seaweedfs.ts'
 import type { ClusterBroker } from '../support/cluster-broker.ts'
 import { eventually } from '../support/eventually.ts'
 import { hasJavaTools, javaArguments } from '../support/java-tools.ts'
+import { naru } from '../support/naru.ts'
 import { hasPythonClients, python } from '../support/python-clients.ts'
 import { contentOf, leaderOf, waitForFullIsr } from '../support/replicated-topic.ts'
 import { TestCluster } from '../support/test-cluster.ts'
@@ -131,6 +132,34 @@ describe('S3Store', () => {
     const range = await store.getRange('logs/large', { position: 100_001, length: 99 })
     expect(range).toEqual(content.subarray(100_001, 100_100))
   })
+})
+
+it('an erasure says that a versioned bucket keeps the objects, and only then', async () => {
+  const { url: endpoint, credentials } = server
+  const s3 = new S3({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true })
+  onTestFinished(() => s3.destroy())
+  const Bucket = 'versioned'
+  await s3.createBucket({ Bucket })
+  await using cluster = await TestCluster.prepare({
+    size: 1,
+    settings: settingsOf(`s3://${Bucket}/a`),
+  })
+  await cluster.enableGrpc()
+  await cluster.startAll()
+  await using client = await connect(cluster.bootstrap)
+  const configs = { 'remote.storage.enable': 'true' }
+  await client.admin.createTopic('kept', { partitions: 1, replicas: 1, configs })
+  const warningOf = async (line: string) => {
+    const { code, stderr } = await naru([...line.split(' '), '-b', cluster.bootstrap])
+    expect(code, stderr).toBe(0)
+    return stderr
+  }
+  expect(await warningOf('topic delete kept --erase --dry-run')).not.toContain('is versioned, so')
+  await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } })
+  const warning = 's3://versioned/a is versioned, so erased objects stay readable'
+  expect(await warningOf('topic delete kept --erase --dry-run')).toContain(warning)
+  await client.admin.deleteTopic('kept')
+  expect(await warningOf('storage erase kept --yes')).toContain(warning)
 })
 
 it('a broker names what is wrong with its store, and serves plain topics meanwhile', async () => {

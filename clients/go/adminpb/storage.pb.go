@@ -906,8 +906,11 @@ type ListDeletedTopicsResponse struct {
 	// For how long the existing topic of the selected name would be retained if it were deleted now,
 	// in milliseconds. 0 if its deletion would be final, or if there is no such topic.
 	DeleteDelayMs int64 `protobuf:"varint,2,opt,name=delete_delay_ms,json=deleteDelayMs,proto3" json:"delete_delay_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// A human-readable sentence if the objects of the selected name may outlast their erasure, as in
+	// a versioned bucket. Empty if they would be gone, or if no name is selected.
+	ErasureWarning string `protobuf:"bytes,3,opt,name=erasure_warning,json=erasureWarning,proto3" json:"erasure_warning,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListDeletedTopicsResponse) Reset() {
@@ -952,6 +955,13 @@ func (x *ListDeletedTopicsResponse) GetDeleteDelayMs() int64 {
 		return x.DeleteDelayMs
 	}
 	return 0
+}
+
+func (x *ListDeletedTopicsResponse) GetErasureWarning() string {
+	if x != nil {
+		return x.ErasureWarning
+	}
+	return ""
 }
 
 // A deleted tiered topic whose objects the store retains.
@@ -1274,10 +1284,11 @@ const file_naru_admin_v1_storage_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"\x16\n" +
 	"\x14ReplaceStoreResponse\"0\n" +
 	"\x18ListDeletedTopicsRequest\x12\x14\n" +
-	"\x05topic\x18\x01 \x01(\tR\x05topic\"x\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\"\xa1\x01\n" +
 	"\x19ListDeletedTopicsResponse\x123\n" +
 	"\x06topics\x18\x01 \x03(\v2\x1b.naru.admin.v1.DeletedTopicR\x06topics\x12&\n" +
-	"\x0fdelete_delay_ms\x18\x02 \x01(\x03R\rdeleteDelayMs\"\xc5\x01\n" +
+	"\x0fdelete_delay_ms\x18\x02 \x01(\x03R\rdeleteDelayMs\x12'\n" +
+	"\x0ferasure_warning\x18\x03 \x01(\tR\x0eerasureWarning\"\xc5\x01\n" +
 	"\fDeletedTopic\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1e\n" +

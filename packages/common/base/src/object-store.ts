@@ -30,6 +30,8 @@ export interface ObjectStore {
   list(prefix: string, startAfter?: string): Promise<ObjectListing>
   /** Deletes at most {@link maxKeysPerRequest} objects. Ignores those that do not exist. */
   delete(keys: readonly string[]): Promise<void>
+  /** Whether deleted and replaced objects may remain as versions. Absent if they never do. */
+  keepsVersions?(): Promise<boolean>
 }
 
 /** The most keys in a listing or a deletion. */

@@ -91,6 +91,7 @@ export function createServices(
       traffic: dependencies.tiering.traffic,
       topicConfigs,
       hasStore: objectStore !== undefined,
+      versioning: objectStore,
       sharePercent,
     }),
     events: new EventWatches({ nodeId: config.nodeId, metadata, clock, sharePercent }),

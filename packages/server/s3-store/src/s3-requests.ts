@@ -181,6 +181,17 @@ export class S3Requests {
     throw Object.assign(new Error(failure.Message), { name: failure.Code ?? 'Error' })
   }
 
+  /** A bucket whose versioning is suspended still has its earlier versions. */
+  async keepsVersions(): Promise<boolean> {
+    try {
+      const request = { Bucket: this.#bucket }
+      return Boolean((await this.#client.getBucketVersioning(request, this.#options)).Status)
+    } catch (error) {
+      if (statusOf(error) === 501) return false
+      throw error
+    }
+  }
+
   async #upload(key: string, payload: Payload, StorageClass?: StorageClass) {
     const command = await putCommand({ ...this.#newObject(key), StorageClass }, payload)
     return this.#checkEncrypted(await this.#client.send(command, this.#options))

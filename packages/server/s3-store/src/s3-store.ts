@@ -20,6 +20,7 @@ const verbs: Readonly<Record<Method, string>> = {
   replace: 'write',
   list: 'list',
   delete: 'delete',
+  keepsVersions: 'read the versioning of',
 }
 
 /** A prefix of an S3 bucket. The first call starts a worker thread, which loads the AWS SDK. */
@@ -76,6 +77,10 @@ export class S3Store implements ObjectStore, AsyncDisposable {
 
   delete(keys: readonly string[]): Promise<void> {
     return this.#call('delete', [keys])
+  }
+
+  keepsVersions(): Promise<boolean> {
+    return this.#call('keepsVersions', [])
   }
 
   /** Fails the calls in flight, and all later ones. */

@@ -5,7 +5,13 @@
  */
 import { Failure, usageError, type View, warn } from '@naru/cli-kit'
 import { Option } from '@naru/cli-kit/program'
-import { type Client, type DeletedTopic, NaruError, type TopicView } from '@naru/client'
+import {
+  type Client,
+  type DeletedTopic,
+  type DeletedTopics,
+  NaruError,
+  type TopicView,
+} from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 
 export const deletedTopicView: View<DeletedTopic> = {
@@ -30,8 +36,8 @@ export async function requireDeletedTopic(
   { admin }: Client,
   name: string,
   id: string | undefined,
-): Promise<DeletedTopic> {
-  const { topics } = await admin.storage.listDeleted(name)
+): Promise<DeletedTopic & Pick<DeletedTopics, 'erasureWarning'>> {
+  const { topics, erasureWarning } = await admin.storage.listDeleted(name)
   const [match, ...others] = topics.filter(({ topicId }) => id === undefined || topicId === id)
   if (match === undefined) {
     const message = `The store retains no deleted topic ${name}${id ? ` with id ${id}` : ''}`
@@ -39,7 +45,7 @@ export async function requireDeletedTopic(
       'Only tiered topics are retained, until they expire; `naru storage status` lists them'
     throw new Failure(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION, message, { hint })
   }
-  if (others.length === 0) return match
+  if (others.length === 0) return { ...match, ...(erasureWarning && { erasureWarning }) }
   const choices = topics.map((it) => `--id ${it.topicId} (deleted ${formatTime(it.deletedAtMs)})`)
   throw usageError(
     `The store retains ${topics.length} deleted topics named ${name}`,
@@ -50,6 +56,7 @@ export async function requireDeletedTopic(
 /**
  * Whether the topic's objects would be retained after its deletion. Finding out needs Naru's gRPC
  * API, which may be unreachable. That fails the command only if the user has asked for an erasure.
+ * Warns if the objects are to be erased at once, and would not be gone.
  */
 export async function wouldBeRetained(
   { admin }: Client,
@@ -61,7 +68,9 @@ export async function wouldBeRetained(
   const isTiered = configs?.some((it) => it.name === 'remote.storage.enable' && it.value === 'true')
   if (isTiered === false) return false
   try {
-    return (await admin.storage.listDeleted(name)).deleteDelayMs > 0
+    const { deleteDelayMs, erasureWarning } = await admin.storage.listDeleted(name)
+    if (erasureWarning && (isErased || deleteDelayMs === 0)) warn(erasureWarning)
+    return deleteDelayMs > 0
   } catch (error) {
     if (isErased || !(error instanceof NaruError)) throw error
     if (isTiered)

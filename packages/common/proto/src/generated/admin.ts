@@ -366,6 +366,7 @@ export interface ListDeletedTopicsRequest {
 export interface ListDeletedTopicsResponse {
   readonly topics: readonly DeletedTopic[]
   readonly deleteDelayMs: string
+  readonly erasureWarning: string
 }
 
 export interface ListOperationsRequest {

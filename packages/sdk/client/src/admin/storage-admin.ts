@@ -127,6 +127,8 @@ export interface DeletedTopics {
    * if its deletion would be final, or if there is no such topic.
    */
   readonly deleteDelayMs: number
+  /** Set if the objects of the given name may outlast their erasure, as in a versioned bucket. */
+  readonly erasureWarning?: string
 }
 
 /**
@@ -248,7 +250,12 @@ export class StorageAdmin {
       expiresAtMs: Number(entry.expiresAtMs),
       isRestoring: restoring,
     }))
-    return { topics, deleteDelayMs: Number(response.deleteDelayMs) }
+    const { deleteDelayMs, erasureWarning } = response
+    return {
+      topics,
+      deleteDelayMs: Number(deleteDelayMs),
+      ...(erasureWarning && { erasureWarning }),
+    }
   }
 
   /**

@@ -25,6 +25,8 @@ export interface DeletedTopics {
   readonly topics: readonly DeletedTopic[]
   /** For how long the existing topic of the selected name would be retained. */
   readonly deleteDelayMs: number
+  /** Why the objects of the selected name may outlast their erasure. Empty if they do not. */
+  readonly erasureWarning: string
 }
 
 const noController = kafkaErrors.REQUEST_TIMED_OUT.withMessage('No controller responded')
@@ -37,7 +39,7 @@ const noController = kafkaErrors.REQUEST_TIMED_OUT.withMessage('No controller re
 export async function listDeletedTopics(
   metadata: DeletionMetadata,
   name: string,
-): Promise<Result<DeletedTopics>> {
+): Promise<Result<Omit<DeletedTopics, 'erasureWarning'>>> {
   if (name !== '' && !(await metadata.isCurrent())) return noController
   const { image } = metadata
   const restores = unfinishedRestores(image)

@@ -3,7 +3,7 @@
  * docs/internals/TIERED-STORAGE.md.
  */
 import { type Clock, type Logger, ObjectStoreError, SharedLimit, TimeSlicer } from '@naru/base'
-import { type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
+import { isError, type KafkaError, kafkaErrors, type NodeId, type Result } from '@naru/model'
 import type { Partitions } from '@naru/replicas'
 import type { BrokerOperations } from '@naru/rpc/operations'
 import {
@@ -25,6 +25,7 @@ import {
   eraseDeletedTopic,
   listDeletedTopics,
 } from './deleted-topics.ts'
+import { erasureWarning } from './erasure-warning.ts'
 import {
   type PartitionRepairRequest,
   type RepairOptions,
@@ -64,6 +65,7 @@ export interface StorageAdminOptions extends VerificationSources {
   readonly logger: Logger
   /** Whether this broker is configured with an object store. */
   readonly hasStore: boolean
+  readonly versioning?: Parameters<typeof erasureWarning>[0]
   /** Undefined without a store. */
   readonly backups: Pick<Backups, 'condition' | 'deletionCondition' | 'backupOf'> | undefined
   readonly shared: Pick<SharedUploads, 'replaceLost'>
@@ -218,8 +220,12 @@ export class StorageAdmin {
     return repairPartition(operations, metadata.image, request)
   }
 
-  listDeleted(topic: string): Promise<Result<DeletedTopics>> {
-    return listDeletedTopics(this.#options.metadata, topic)
+  async listDeleted(topic: string): Promise<Result<DeletedTopics>> {
+    const { metadata, versioning, clock } = this.#options
+    const deleted = await listDeletedTopics(metadata, topic)
+    if (isError(deleted)) return deleted
+    const store = topic === '' ? undefined : versioning
+    return { ...deleted, erasureWarning: await erasureWarning(store, clock) }
   }
 
   erase(key: DeletedTopicKey): Promise<KafkaError | undefined> {

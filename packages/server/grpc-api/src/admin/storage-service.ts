@@ -53,7 +53,7 @@ export function storageService(
           expiresAtMs: String(entry.expiresAtMs),
           restoring: isRestoring,
         }))
-        return { topics, deleteDelayMs: String(deleted.deleteDelayMs) }
+        return { ...deleted, topics, deleteDelayMs: String(deleted.deleteDelayMs) }
       },
       EraseDeletedTopic: async ({ topic, topicId }, call) =>
         (await adminFor(call).eraseDeletedTopic(topic, topicId)) ?? {},

@@ -151,12 +151,14 @@ class ListDeletedTopicsRequest(_message.Message):
     def __init__(self, topic: _Optional[str] = ...) -> None: ...
 
 class ListDeletedTopicsResponse(_message.Message):
-    __slots__ = ("topics", "delete_delay_ms")
+    __slots__ = ("topics", "delete_delay_ms", "erasure_warning")
     TOPICS_FIELD_NUMBER: _ClassVar[int]
     DELETE_DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    ERASURE_WARNING_FIELD_NUMBER: _ClassVar[int]
     topics: _containers.RepeatedCompositeFieldContainer[DeletedTopic]
     delete_delay_ms: int
-    def __init__(self, topics: _Optional[_Iterable[_Union[DeletedTopic, _Mapping]]] = ..., delete_delay_ms: _Optional[int] = ...) -> None: ...
+    erasure_warning: str
+    def __init__(self, topics: _Optional[_Iterable[_Union[DeletedTopic, _Mapping]]] = ..., delete_delay_ms: _Optional[int] = ..., erasure_warning: _Optional[str] = ...) -> None: ...
 
 class DeletedTopic(_message.Message):
     __slots__ = ("topic", "topic_id", "partitions", "deleted_at_ms", "expires_at_ms", "restoring")
