@@ -386,6 +386,17 @@ tests:
           - { labels: '{alertname="NaruConnectTaskFailed"}', value: 1 }
           - { labels: '{alertname="NaruSqlQueryFailed"}', value: 1 }
 
+  - name: a task that retries for long
+    interval: 1m
+    input_series:
+      - { series: 'naru_connect_tasks_retrying{connector="stuck"}', values: 1+0x20 }
+      - { series: 'naru_connect_tasks_retrying{connector="recovered"}', values: 1+0x10 0+0x9 }
+    promql_expr_test:
+      - expr: count by (alertname, connector) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{alertname="NaruConnectTaskRetrying",connector="stuck"}', value: 1 }
+
   - name: a query that skips rows, also before its first scrape, until it has stopped for 10 minutes
     interval: 1m
     input_series:

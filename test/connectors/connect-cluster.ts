@@ -1,6 +1,6 @@
 /** Brokers and Connect worker processes, with short timeouts. */
 import { type Client, connect } from '@naru/client'
-import type { TableSummary } from '@naru/connect'
+import type { Retrying, TableSummary } from '@naru/connect'
 import { startCluster } from '@naru/testing'
 import { eventually } from '../support/eventually.ts'
 import { ServiceProcess } from '../support/service-process.ts'
@@ -12,6 +12,7 @@ export interface TaskStatus extends TableSummary {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly retrying?: Retrying
 }
 
 export interface ConnectClusterOptions {

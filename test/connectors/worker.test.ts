@@ -10,6 +10,7 @@ import { schemaRegistry } from '@naru/registry'
 import { startService } from '@naru/service-kit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { naru } from '../support/naru.ts'
 import { reservePorts } from '../support/reserved-ports.ts'
 import { ConnectCluster, longTimeouts } from './connect-cluster.ts'
 
@@ -35,6 +36,7 @@ const poll = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 60_000 
 const contents = (name: string) => poll(() => readFile(pathOf(name), 'utf8'))
 const offsets = async (name: string) => (await call(`GET /connectors/${name}/offsets`)).body.offsets
 const sinkOffset = (name: string) => poll(async () => (await offsets(name))[0]?.offset.kafka_offset)
+const retrying = (name: string) => poll(async () => (await cluster.tasks(name))[0]?.retrying)
 const fileSource = (name: string) => ({
   'connector.class': 'FileStreamSource',
   file: pathOf(name),
@@ -330,12 +332,74 @@ describe('failures', () => {
     await eventually('a restart', () =>
       cluster.worker.events('task-restarting').find(({ connector }) => connector === 'to-avro'),
     )
+    await cluster.put('waits', {
+      ...fileSource('avro'),
+      ...avro,
+      topic: 'waits',
+      'errors.retry.timeout': '-1',
+    })
+    for (const name of ['to-avro', 'waits'])
+      await retrying(name).toMatchObject({ reason: expect.stringContaining(`${port}`) })
     await using _ = await startService(schemaRegistry, {
       config: { 'bootstrap.servers': cluster.brokers.bootstrap, listeners: url },
     })
     await cluster.waitForValues('avro', 1)
+    for (const name of ['to-avro', 'waits']) await retrying(name).toBeUndefined()
     await cluster.put('from-avro', { ...bufferSink('from-avro'), topics: 'avro', ...avro })
     await contents('from-avro').toBe('avro:flush\n')
+  })
+
+  it("show a connector's own retries in the API, the status topic, the CLI and a metric", async () => {
+    let status = 503
+    await using server = createServer((_, response) => response.writeHead(status).end())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await produce('busy', '1')
+    await cluster.put('busy', {
+      'connector.class': 'HttpSink',
+      topics: 'busy',
+      'http.api.url': `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+      'max.retries': '1000',
+    })
+    await retrying('busy').toMatchObject({ reason: expect.stringContaining('503') })
+    const [task] = await cluster.tasks('busy')
+    expect(task?.state).toBe('RUNNING')
+    const stored = async () =>
+      (await cluster.records('connect-status'))
+        .filter(({ key }) => String(key) === 'status-task-busy-0')
+        .map(({ value }) => JSON.parse(String(value)).retrying)
+    await poll(stored).toContainEqual(task?.retrying)
+    const line = `retrying since ${task?.retrying?.since}: ${task?.retrying?.reason}`
+    const cli = (...words: string[]) => naru(['connect', ...words, '--url', cluster.worker.url])
+    const [described, listed] = await Promise.all([cli('status', 'busy'), cli('list')])
+    expect(described).toMatchObject({ code: 10, stdout: expect.stringContaining(line) })
+    expect(listed.stdout).toMatch(/^busy +sink +RETRYING +1 +0 +1 +0$/m)
+    expect(listed.stdout).toContain(`busy: ${line}`)
+    const metrics = await (await fetch(`${cluster.worker.url}/metrics`)).text()
+    expect(metrics).toContain('naru_connect_tasks_retrying{connector="busy"} 1')
+    status = 200
+    await sinkOffset('busy').toBe(1)
+    await retrying('busy').toBeUndefined()
+    await call('DELETE /connectors/busy')
+  })
+
+  it('stop a sink at deleted records, until it is told to go on', async () => {
+    const config = { ...bufferSink('expiring'), 'connector.class': 'FileStreamSink' }
+    const expire = (offset: bigint) =>
+      cluster.client.admin.deleteRecords('expiring', new Map([[0, offset]]))
+    await produce('expiring', '0', '1')
+    await expire(1n)
+    await cluster.put('expiring', config)
+    await sinkOffset('expiring').toBe(2)
+    await call('PUT /connectors/expiring/pause')
+    await cluster.waitForState('expiring', 'PAUSED')
+    await produce('expiring', '2', '3')
+    await expire(3n)
+    await call('PUT /connectors/expiring/resume')
+    const [{ trace } = {}] = await cluster.waitForState('expiring', 'FAILED')
+    expect(trace).toMatch(/Offsets 2 to 2 of expiring.0 were deleted.*auto.offset.reset=earliest/s)
+    await contents('expiring').toBe('1\n')
+    await cluster.put('expiring', { ...config, 'consumer.override.auto.offset.reset': 'earliest' })
+    await contents('expiring').toBe('1\n3\n')
   })
 
   it('restart a task up to its limit', async () => {
@@ -411,4 +475,23 @@ it("refuses a change of offsets that those in the sink's target would override",
   expect(await call(`DELETE ${path}/offsets`)).toMatchObject(rejection)
   await call(`PATCH ${path}/config`, { from: '0' })
   expect((await call(`DELETE ${path}/offsets`)).status).toBe(200)
+})
+
+// Last, because it stops the only broker.
+it('shows that tasks wait for the brokers, although the status topic is down too', async () => {
+  const names = ['outage-source', 'outage-sink'] as const
+  await writeFile(pathOf('outage'), 'a\n')
+  await cluster.put(names[0], fileSource('outage'))
+  await cluster.put(names[1], {
+    ...bufferSink('outage-copy'),
+    'connector.class': 'FileStreamSink',
+    topics: 'outage',
+  })
+  await contents('outage-copy').toBe('a\n')
+  await cluster.brokers.kill(1)
+  await appendFile(pathOf('outage'), 'b\n')
+  for (const name of names) await retrying(name).toMatchObject({ since: expect.any(String) })
+  await cluster.brokers.restart(1)
+  await contents('outage-copy').toContain('b\n')
+  for (const name of names) await retrying(name).toBeUndefined()
 })

@@ -35,7 +35,7 @@ function gapOf({ topic, partition, kind, offset, nextOffset }: LogLine): Gap {
 const fileSink: ReaderKind = {
   name: 'a Connect sink',
   start: 'earliest',
-  atGap: 'continues',
+  atGap: 'stops at deletions',
   missingTopic: 'waits',
   hasPatterns: true,
   async open({ bootstrap, client }, { name, topic, pattern }) {

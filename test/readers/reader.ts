@@ -32,7 +32,7 @@ export interface ReaderKind {
   readonly name: string
   /** Where it starts without a stored position. */
   readonly start: 'earliest' | 'latest'
-  readonly atGap: 'continues' | 'continues after deletions' | 'stops'
+  readonly atGap: 'continues' | 'continues after deletions' | 'stops at deletions' | 'stops'
   /**
    * With `rejects`, `open` rejects for a topic that does not exist, with an error that names it.
    */

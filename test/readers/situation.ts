@@ -92,7 +92,8 @@ export class Situation implements AsyncDisposable {
    */
   expectGap(before: string[], gap: Omit<Gap, 'topic' | 'partition'>, after: string[]) {
     const { atGap } = this.kind
-    const stops = gap.kind === 'deleted' ? atGap === 'stops' : atGap !== 'continues'
+    const also = gap.kind === 'deleted' ? 'stops at deletions' : 'continues after deletions'
+    const stops = atGap === 'stops' || atGap === also
     const ids = stops ? before : [...before, ...after]
     return this.expectRead(ids, [{ topic: this.topic, partition: 0, ...gap }])
   }

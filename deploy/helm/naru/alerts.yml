@@ -406,6 +406,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has failed tasks of connector {{ $labels.connector }}'
 
+      - alert: NaruConnectTaskRetrying
+        expr: naru_connect_tasks_retrying > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has retrying tasks of connector {{ $labels.connector }}'
+
       - alert: NaruConnectTableSetAside
         expr: naru_connect_tables{state="set_aside"} > 0
         for: 5m

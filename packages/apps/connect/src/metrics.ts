@@ -20,6 +20,9 @@ export function addMetrics({ metrics }: WorkerContext, worker: Worker, logs: Ret
       worker.countTasks(state),
     )
   }
+  gauge('tasks_retrying', 'Tasks of this worker that repeat something that fails.', () =>
+    worker.countRetrying(),
+  )
   addLabeledGauge(
     metrics,
     'naru_connect_tables',

@@ -1,4 +1,11 @@
-import { ConnectError, DataError, RetriableError, retry, type TaskContext } from '@naru/connect-api'
+import {
+  ConnectError,
+  DataError,
+  RetriableError,
+  type RetryContext,
+  retryInTask,
+  type TaskContext,
+} from '@naru/connect-api'
 import { loadKeyStores } from '@naru/connect-api/internal'
 import { createFetch, type Fetch } from '@naru/platform/http'
 import { type EndpointConfig, type endpointKeys, headersOf, isRetriedStatus } from './keys.ts'
@@ -56,7 +63,7 @@ export function expandUrl(
 }
 
 export class Endpoint {
-  readonly #context: Pick<Context, 'config' | 'clock' | 'logger' | 'signal'>
+  readonly #context: Pick<Context, 'config' | 'logger'> & RetryContext
   readonly #fetch: Fetch
   readonly #headers: Headers
   #hasToken = false
@@ -80,11 +87,9 @@ export class Endpoint {
    * @throws DataError if the server rejects the content, RetriableError if it stays unavailable.
    */
   async send(request: Request): Promise<Buffer> {
-    const { config, clock, logger, signal } = this.#context
+    const { config, logger } = this.#context
     try {
-      return await retry(() => this.#authorized(request), {
-        clock,
-        signal,
+      return await retryInTask(this.#context, () => this.#authorized(request), {
         backoff: { initialMs: config['retry.backoff.ms'], maxMs: maxBackoffMs },
         maxRetries: config['max.retries'],
         isRetriable: (error) => error instanceof AttemptError,

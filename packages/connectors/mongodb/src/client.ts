@@ -98,6 +98,15 @@ export async function connect(
   signal.throwIfAborted()
   signal.addEventListener('abort', () => void close())
   resources.defer(close)
+  // The driver holds an operation back, without any error, until it finds a server for it.
+  client.on('topologyDescriptionChanged', ({ newDescription: topology }) => {
+    const needsPrimary = client.readPreference.mode === 'primary'
+    const isUsable =
+      topology.hasDataBearingServers && !(needsPrimary && topology.type === 'ReplicaSetNoPrimary')
+    const reason = `MongoDB has no usable server: ${topology.error?.message ?? 'no primary'}`
+    context.reportRetry?.(client, isUsable ? undefined : new Error(reason))
+  })
+  client.on('topologyClosed', () => context.reportRetry?.(client, undefined))
   return client.connect()
 }
 

@@ -76,7 +76,7 @@ export interface ServiceContext<Keys = unknown> {
   /** Likewise for each of `otherClusters`, by name. They connect on their first use. */
   readonly otherClients: ReadonlyMap<string, Client>
   /** Opens another client with the same settings, which the caller must close. */
-  openClient(clientId: string): Promise<Client>
+  openClient(clientId: string, onEvent?: ConnectOptions['onEvent']): Promise<Client>
   /** Verifies an Authorization header for a public route. Rejects with 401 if it is invalid. */
   authenticate(request: HttpRequest, header: string): Promise<Caller>
   /** Calls another service with this service's credentials. Suits `SchemaRegistryClient`. */
@@ -225,8 +225,8 @@ function clusterAccess(
   const servers = config['bootstrap.servers']
   const callerServers = config['authentication.bootstrap.servers'] || servers
   return {
-    openClient: (clientId: string) =>
-      open(servers, { ...own, clientId }).catch(async (error) => {
+    openClient: (clientId: string, onEvent?: ConnectOptions['onEvent']) =>
+      open(servers, { ...own, clientId, ...(onEvent && { onEvent }) }).catch(async (error) => {
         if (own.sasl !== undefined) throw error
         throw await diagnoseMissingLogin(error, (login) => open(servers, { ...own, ...login }))
       }),

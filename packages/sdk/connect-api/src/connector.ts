@@ -51,4 +51,11 @@ export interface TaskContext<Keys> {
    * @param warning Undefined if the risk is gone.
    */
   reportWarning?(warning: string | undefined): void
+  /**
+   * Shows in the task's status that an operation has failed and is being repeated. `retryInTask`
+   * calls this. Call it yourself only for a driver that retries on its own.
+   * @param operation Any object that identifies the operation.
+   * @param error Undefined once the operation has succeeded or been given up.
+   */
+  reportRetry?(operation: object, error: unknown): void
 }

@@ -41,6 +41,7 @@ export type {
 } from './plugins.ts'
 export { defineConverter, definePredicate, defineTransform } from './plugins.ts'
 export type { ConnectHeader, ConnectRecord, SinkRecord } from './record.ts'
+export { type RetryContext, retryInTask, type TaskRetryOptions } from './retries.ts'
 export type {
   PartitionOffset,
   SinkConnector,

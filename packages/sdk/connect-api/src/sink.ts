@@ -128,9 +128,9 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
    */
   readonly storesOffsets?: boolean
   /**
-   * Whether the target stays wrong if a record is missed, as the copy of a table does. If unread
-   * records were deleted, the worker then requests a reload, or else stops the table or the task,
-   * unless `consumer.override.auto.offset.reset` is set.
+   * Whether the target is the copy of a table. Such a sink also needs the records that were deleted
+   * before it was created. Where missing records would fail another sink, the worker first requests
+   * a reload, or sets only the table aside.
    */
   requiresAllRecords?(config: ConfigOf<Keys>): boolean
   /**

@@ -1,6 +1,11 @@
-import { printRows } from '@naru/cli-kit'
+import { escapeLine, printRows, table } from '@naru/cli-kit'
 import { examples } from '@naru/cli-kit/program'
-import { type ConnectorStatus, connectorView } from '../connect/connector-view.ts'
+import {
+  type ConnectorStatus,
+  connectorView,
+  describeRetrying,
+  retryingOf,
+} from '../connect/connector-view.ts'
 import { callWorker, connectCommand } from '../connect/worker-connection.ts'
 
 export const command = connectCommand('list', connectorView)
@@ -13,9 +18,12 @@ command.action(async (options) => {
     'list connectors',
     { path: '/connectors?expand=status' },
   )
-  await printRows(
-    connectorView,
-    Object.values(connectors).map(({ status }) => status),
-    options,
-  )
+  const { format } = options
+  const rows = Object.values(connectors).map(({ status }) => status)
+  const notes = rows.flatMap((row) => {
+    const retrying = retryingOf(row)
+    return retrying ? `\n${escapeLine(row.name)}: ${describeRetrying(retrying)}\n` : []
+  })
+  const text = () => table(connectorView, rows, format) + notes.join('')
+  await printRows(connectorView, rows, { format, text })
 })

@@ -3,10 +3,12 @@ import { examples } from '@naru/cli-kit/program'
 import type { ListedTable } from '@naru/connect'
 import {
   countTables,
+  describeRetrying,
   fetchStatus,
   hasStalledTables,
   stateOf,
   type TaskStatus,
+  taskStateOf,
 } from '../connect/connector-view.ts'
 import { connectCommand } from '../connect/worker-connection.ts'
 
@@ -15,9 +17,11 @@ const view: View<TaskStatus> = {
   name: ({ id }) => String(id),
   fields: [
     { name: 'task', type: 'int32', value: ({ id }) => id },
-    { name: 'state', type: 'string', value: ({ state }) => state },
+    { name: 'state', type: 'string', value: taskStateOf },
     { name: 'worker', type: 'string', value: ({ worker_id }) => worker_id },
     { name: 'trace', type: 'string', in: 'json', value: ({ trace }) => trace },
+    { name: 'reason', type: 'string', in: 'json', value: ({ retrying }) => retrying?.reason },
+    { name: 'since', type: 'string', in: 'json', value: ({ retrying }) => retrying?.since },
     { name: 'warning', type: 'string', in: 'json', value: ({ warning }) => warning },
     { name: 'tables', type: 'object[]', in: 'json', value: ({ tables = [] }) => tables },
   ],
@@ -46,7 +50,9 @@ function describeTables(tasks: readonly TaskStatus[]): string {
 }
 
 export const command = connectCommand('status', view)
-  .description('show tasks and tables; exits with 10 if one has failed, waits or is set aside')
+  .description(
+    'show tasks and tables; exits with 10 if one has failed, retries, waits or is set aside',
+  )
   .argument('<name>')
   .addHelpText('after', examples('naru connect status orders'))
 
@@ -54,15 +60,21 @@ command.action(async (name, options) => {
   const { format } = options
   const status = await fetchStatus(name, options)
   const { type, tasks } = status
-  const traces = tasks.flatMap(({ id, trace }) =>
-    trace === undefined ? [] : `\nTask ${id}: ${escapeIndented(trace)}\n`,
-  )
+  const traces = tasks.flatMap(({ id, trace, retrying }) => {
+    if (retrying === undefined)
+      return trace === undefined ? [] : `\nTask ${id}: ${escapeIndented(trace)}\n`
+    // The first line of the trace is the reason again.
+    const details = trace?.split('\n').slice(1) ?? []
+    return `\nTask ${id}: ${escapeIndented([describeRetrying(retrying), ...details].join('\n'))}\n`
+  })
   const warnings = tasks.flatMap(({ warning }) =>
     warning ? `\nWarning: ${escapeLine(warning)}\n` : [],
   )
   const text = () =>
     `${escapeLine(name)} (${type}): ${stateOf(status)}\n\n${table(view, tasks, format)}${[...traces, ...warnings].join('')}${describeTables(tasks)}`
-  const healthy = tasks.every(({ state }) => state !== 'FAILED') && !hasStalledTables(tasks)
+  const healthy =
+    tasks.every(({ state, retrying }) => state !== 'FAILED' && !retrying) &&
+    !hasStalledTables(tasks)
   await printRows(view, tasks, { format, text, document: { healthy } })
   if (!healthy) process.exitCode = exitCodes.unhealthy
 })

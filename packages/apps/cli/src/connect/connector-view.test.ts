@@ -12,3 +12,19 @@ it.each([
   const tasks = states.map((it, id) => ({ id, state: it, worker_id: null }))
   expect(stateOf({ name: 'a', type: 'sink', connector: { state }, tasks })).toBe(expected)
 })
+
+it.each([
+  [[true], 'RETRYING'],
+  [[true, false], 'DEGRADED'],
+])('shows running tasks, of which %j are retrying, as %s', (flags, expected) => {
+  const retrying = { reason: 'down', since: '2026-01-01T00:00:00.000Z' }
+  const tasks = flags.map((it, id) => ({
+    id,
+    state: 'RUNNING',
+    worker_id: null,
+    ...(it && { retrying }),
+  }))
+  expect(stateOf({ name: 'a', type: 'sink', connector: { state: 'RUNNING' }, tasks })).toBe(
+    expected,
+  )
+})

@@ -1,5 +1,5 @@
-import { type Result, successLine, type View } from '@naru/cli-kit'
-import type { TableSummary } from '@naru/connect'
+import { escapeLine, type Result, successLine, type View } from '@naru/cli-kit'
+import type { Retrying, TableSummary } from '@naru/connect'
 import { type ConnectCommandOptions, callWorker, connectorPath } from './worker-connection.ts'
 
 export interface TaskStatus extends TableSummary {
@@ -7,6 +7,7 @@ export interface TaskStatus extends TableSummary {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly retrying?: Retrying
 }
 
 export interface ConnectorStatus {
@@ -16,8 +17,23 @@ export interface ConnectorStatus {
   readonly tasks: readonly TaskStatus[]
 }
 
+/** The REST API has only Kafka's states, so a retrying task is `RUNNING` or `RESTARTING` there. */
+export function taskStateOf({ state, retrying }: TaskStatus): string {
+  return retrying === undefined ? state : 'RETRYING'
+}
+
 const count = (state: string) => (row: ConnectorStatus) =>
-  row.tasks.filter((task) => task.state === state).length
+  row.tasks.filter((task) => taskStateOf(task) === state).length
+
+export function describeRetrying({ reason, since }: Retrying): string {
+  return escapeLine(`retrying since ${since}: ${reason}`)
+}
+
+/** Of the task that has been retrying longest. */
+export function retryingOf({ tasks }: ConnectorStatus): Retrying | undefined {
+  const all = tasks.flatMap(({ retrying }) => retrying ?? [])
+  return all.toSorted((a, b) => a.since.localeCompare(b.since))[0]
+}
 
 /** A table whose partitions belong to several tasks counts once for each. */
 export function countTables(tasks: readonly TaskStatus[], state: string): number {
@@ -30,9 +46,10 @@ export function hasStalledTables(tasks: readonly TaskStatus[]): boolean {
 
 /** As in Kafka, the REST API reports a connector as running whatever its tasks and tables do. */
 export function stateOf({ connector, tasks }: ConnectorStatus): string {
-  const states = new Set(tasks.map(({ state }) => state))
+  const states = new Set(tasks.map(taskStateOf))
   if (states.has('FAILED')) return 'FAILED'
   if (connector.state !== 'RUNNING') return connector.state
+  if (states.has('RETRYING')) return states.size === 1 ? 'RETRYING' : 'DEGRADED'
   if (states.has('RESTARTING')) return states.size === 1 ? 'RESTARTING' : 'DEGRADED'
   return hasStalledTables(tasks) ? 'DEGRADED' : 'RUNNING'
 }
@@ -46,8 +63,16 @@ export const connectorView: View<ConnectorStatus> = {
     { name: 'state', type: 'string', value: stateOf },
     { name: 'tasks', type: 'int32', value: ({ tasks }) => tasks.length },
     { name: 'running', type: 'int32', value: count('RUNNING') },
-    { name: 'restarting', type: 'int32', value: count('RESTARTING') },
+    { name: 'retrying', type: 'int32', value: count('RETRYING') },
     { name: 'failed', type: 'int32', value: count('FAILED') },
+    {
+      name: 'restarting',
+      type: 'int32',
+      in: 'json',
+      value: ({ tasks }) => tasks.filter(({ state }) => state === 'RESTARTING').length,
+    },
+    { name: 'reason', type: 'string', in: 'json', value: (row) => retryingOf(row)?.reason },
+    { name: 'since', type: 'string', in: 'json', value: (row) => retryingOf(row)?.since },
   ],
 }
 

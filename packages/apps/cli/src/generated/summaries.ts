@@ -16,7 +16,7 @@ export const summaries = {
   'connect create': {"arguments":"<file...>","description":"create connectors from JSON or properties files"},
   'connect validate': {"arguments":"<file>","description":"check a connector config without creating it"},
   'connect list': {"arguments":"","description":"list connectors"},
-  'connect status': {"arguments":"<name>","description":"show tasks and tables; exits with 10 if one has failed, waits or is set aside"},
+  'connect status': {"arguments":"<name>","description":"show tasks and tables; exits with 10 if one has failed, retries, waits or is set aside"},
   'connect verify': {"arguments":"<sink> [tables...]","description":"compare tables with their copies; exits with 10 if different or incomplete, or 4 if undecided"},
   'connect pause': {"arguments":"<name...>","description":"pause a connector"},
   'connect stop': {"arguments":"<name...>","description":"stop a connector, so that its offsets can be changed"},

@@ -11,7 +11,9 @@ import {
 } from '../storage/config-state.ts'
 import type { ConfigStore } from '../storage/config-store.ts'
 import type { StatusStore, StoredStatus } from '../storage/status-store.ts'
+import type { Retrying } from '../tasks/retries.ts'
 import type { TableSummary } from '../tasks/table-statuses.ts'
+import type { Worker } from './worker.ts'
 import type { WorkerGroup } from './worker-group.ts'
 
 export interface ConnectorDependencies {
@@ -19,6 +21,7 @@ export interface ConnectorDependencies {
   readonly configs: ConfigStore
   readonly statuses: StatusStore
   readonly group: Pick<WorkerGroup, 'assignment'>
+  readonly worker: Pick<Worker, 'localStatus'>
 }
 
 export interface TaskState extends TableSummary {
@@ -26,6 +29,7 @@ export interface TaskState extends TableSummary {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly retrying?: Retrying
 }
 
 /** The connector changed between the validation of an update and its write. */
@@ -55,7 +59,7 @@ export class Connectors {
 
   async status(connector: StoredConnector) {
     const { name, taskCount, version, targetState } = connector
-    const { planner, group } = this.#dependencies
+    const { planner, group, worker } = this.#dependencies
     const { type } = await planner.describe(connector.config)
     const live = this.#liveTasks(name)
     const tasks = Array.from({ length: taskCount }, (_, id): TaskState => {
@@ -63,11 +67,13 @@ export class Connectors {
       if (status?.version !== version) return { id, state: 'UNASSIGNED', worker_id: null }
       const { state, worker_id, trace, tables, table_counts, warning } = status
       const summary = tables && table_counts && { tables, table_counts }
+      const { retrying } = worker.localStatus(name, id) ?? status
       return {
         id,
         state,
         worker_id,
         ...(trace !== null && { trace }),
+        ...(retrying && { retrying }),
         ...summary,
         ...(warning && { warning }),
       }

@@ -7,6 +7,7 @@ import type { RestartRequest } from '../storage/config-state.ts'
 import type { ConfigStore } from '../storage/config-store.ts'
 import type { OffsetStore } from '../storage/offset-store.ts'
 import type { StatusStore } from '../storage/status-store.ts'
+import type { Retrying } from '../tasks/retries.ts'
 import { Supervisor } from '../tasks/supervisor.ts'
 import type { Origins, TaskHost, TaskSpec, TaskStatus } from '../tasks/task.ts'
 import { settlesWithin } from '../tasks/waiting.ts'
@@ -92,6 +93,21 @@ export class Worker implements AsyncDisposable {
   *countTasks(state: TaskStatus['state']): Generator<[string, number]> {
     for (const { spec, status } of this.#tasks.values())
       yield [spec.connector, Number(status?.state === state)]
+  }
+
+  /** For each task, its connector, and 1 if it is retrying. */
+  *countRetrying(): Generator<[string, number]> {
+    for (const task of this.#tasks.values())
+      yield [task.spec.connector, Number(retryingOf(task) !== undefined)]
+  }
+
+  /**
+   * Undefined unless this worker runs the task. Unlike the status topic, the result stays current
+   * while the brokers are down.
+   */
+  localStatus(connector: string, id: number): { retrying: Retrying | undefined } | undefined {
+    const task = this.#tasks.get(`${connector}-${id}`)
+    return task && { retrying: retryingOf(task) }
   }
 
   /** By connector, the greatest lag among the tasks that report their progress. */
@@ -197,12 +213,11 @@ export class Worker implements AsyncDisposable {
     void this.#reconcile()
   }
 
-  async #publish(
-    { spec, status, supervisor }: LocalTask,
-    { onlyIfChanged = false } = {},
-  ): Promise<void> {
+  async #publish(task: LocalTask, { onlyIfChanged = false } = {}): Promise<void> {
+    const { spec, status, supervisor } = task
     if (status === undefined) return
     const { statuses } = this.#dependencies
+    const retrying = retryingOf(task)
     const record = {
       state: status.state,
       trace: status.trace ?? null,
@@ -210,13 +225,14 @@ export class Worker implements AsyncDisposable {
       generation: this.group.assignment?.generation ?? -1,
       version: spec.version,
       ...(status.state === 'RUNNING' && supervisor?.tables),
+      ...(retrying && { retrying }),
     }
     const stored = { ...statuses.tasks(spec.connector).get(spec.id), generation: record.generation }
     if (onlyIfChanged && isDeepStrictEqual(stored, record)) return
     await statuses.publish(spec.connector, spec.id, record)
   }
 
-  /** Tables change their states, a write may fail, and a former owner may overwrite a status. */
+  /** Tables and retries change, a write may fail, and a former owner may overwrite a status. */
   async #repairStatuses(): Promise<void> {
     const { clock, signal } = this.#context
     while (!signal.aborted) {
@@ -226,4 +242,8 @@ export class Worker implements AsyncDisposable {
       await sleep(clock, statusRepairIntervalMs, signal)
     }
   }
+}
+
+function retryingOf({ status, supervisor }: LocalTask): Retrying | undefined {
+  return status?.state === 'FAILED' ? undefined : supervisor?.retrying
 }

@@ -152,7 +152,7 @@ export const sinkKeys = {
   'consumer.override.group.id': text('', 'The consumer group. Default: `connect-NAME`.'),
   'consumer.override.auto.offset.reset': choice(
     ['earliest', 'latest', 'none'],
-    'Where a new sink starts. With `none`, it needs offsets, and also fails at a gap.',
+    'Where a new sink starts. Setting `earliest` or `latest` also lets it continue after [deleted records](#what-a-sink-reads). With `none`, it needs offsets, and fails at any gap.',
   ),
   'consumer.override.isolation.level': choice(
     ['read_committed', 'read_uncommitted'],

@@ -21,11 +21,12 @@ const catchUpTimeoutMs = 2000
 export async function addApi(
   context: WorkerContext,
   dependencies: WorkerDependencies,
-  { group }: Worker,
+  worker: Worker,
 ): Promise<void> {
+  const { group } = worker
   const { config, client } = context
   const { clusterId } = await client.admin.cluster.describe()
-  const connectors = new Connectors({ ...dependencies, group })
+  const connectors = new Connectors({ ...dependencies, group, worker })
   const api: Api = {
     ...dependencies,
     connectors,

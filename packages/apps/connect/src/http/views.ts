@@ -33,6 +33,7 @@ function withoutRecords(task: TaskState): TaskState {
   return {
     ...task,
     ...(task.trace !== undefined && { trace: hiddenTrace }),
+    ...(task.retrying && { retrying: { ...task.retrying, reason: hiddenReason } }),
     ...(tables && { tables }),
   }
 }

@@ -30,6 +30,7 @@ const statusShape = Type.Object({
   tables: Type.Optional(Type.Array(tableShape)),
   table_counts: Type.Optional(Type.Record(Type.String(), Type.Integer())),
   warning: optionalText,
+  retrying: Type.Optional(Type.Object({ reason: Type.String(), since: Type.String() })),
 })
 const parseStatus = compileParser(statusShape)
 

@@ -56,9 +56,15 @@ export class ErrorHandler {
     const elapsedMs = clock.monotonic() - firstFailureMs
     if (timeoutMs >= 0 && elapsedMs >= timeoutMs)
       throw new RetriableError(messageOf(error), { cause: error })
+    this.#run.context.reportRetry?.(this, error)
     await sleep(clock, Math.min(maxDelayMs, firstRetryDelayMs + elapsedMs), signal)
     signal.throwIfAborted()
     return true
+  }
+
+  /** A conversion that `shouldRetry` was asked about has come to an end. */
+  endRetries(): void {
+    this.#run.context.reportRetry?.(this, undefined)
   }
 
   /**

@@ -13,7 +13,10 @@ type ConverterStage = Stage & { readonly converter: Converter }
 type PipelineRun = Pick<TaskRun, 'plan' | 'clock' | 'logger'> & {
   readonly host: Pick<TaskHost, 'planner' | 'fetch' | 'anonymousFetch'>
 }
-type PipelineErrors = Pick<ErrorHandler, 'shouldRetry' | 'tolerate' | 'sendDeadLetter' | 'filter'>
+type PipelineErrors = Pick<
+  ErrorHandler,
+  'shouldRetry' | 'endRetries' | 'tolerate' | 'sendDeadLetter' | 'filter'
+>
 
 export interface Decoded {
   readonly records: readonly SinkRecord[]
@@ -131,6 +134,7 @@ export class RecordPipeline {
           if (await this.#errors.shouldRetry(error, firstFailureMs)) continue
           onInvalid(error, input)
         }
+        if (firstFailureMs !== undefined) this.#errors.endRetries()
         break
       }
     }
@@ -211,6 +215,7 @@ export const skippingInvalid: PipelineErrors = {
     if (isInvalidData(error)) return false
     throw error
   },
+  endRetries() {},
   tolerate() {},
   filter() {},
   async sendDeadLetter() {},

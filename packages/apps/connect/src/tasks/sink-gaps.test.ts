@@ -13,19 +13,28 @@ function planOf(keepsCopies: boolean, reset?: string) {
   } as never
 }
 
-function loses(plan: never, gap: Partial<Gap> = {}, cleanupPolicy = 'delete') {
+function loses(plan: never, gap: Partial<Gap> = {}, cleanupPolicy = 'delete', readUpTo = 0n) {
   const client = {
     admin: { configs: { describe: async () => [{ value: cleanupPolicy }] } },
   } as never
   const deleted = { topic: 't', partition: 0, kind: 'deleted', offset: 3n, nextOffset: 5n } as const
-  return isLoss({ plan, client }, new GapError({ ...deleted, ...gap }))
+  return isLoss({ plan, client }, new GapError({ ...deleted, ...gap }), readUpTo)
 }
 
-it('stops a copying sink at deleted records unless its config accepts that', async () => {
-  expect(await loses(planOf(true))).toBe(true)
-  expect(await loses(planOf(true), { nextOffset: 4n })).toBe(false)
-  expect(await loses(planOf(false))).toBe(false)
-  expect(await loses(planOf(true, 'earliest'))).toBe(false)
+it.each([true, false])(
+  'stops at deleted records unless told otherwise (copy: %s)',
+  async (isCopy) => {
+    expect(await loses(planOf(isCopy))).toBe(true)
+    expect(await loses(planOf(isCopy), { nextOffset: 4n })).toBe(true)
+    expect(await loses(planOf(isCopy, 'earliest'))).toBe(false)
+  },
+)
+
+it('passes what it has read beyond the offset in its target, but a copy only a marker', async () => {
+  expect(await loses(planOf(false), {}, 'delete', 5n)).toBe(false)
+  expect(await loses(planOf(false), {}, 'delete', 4n)).toBe(true)
+  expect(await loses(planOf(true), {}, 'delete', 5n)).toBe(true)
+  expect(await loses(planOf(true), { nextOffset: 4n }, 'delete', 4n)).toBe(false)
 })
 
 it('requires the first record of a topic for a new copy, unless the topic is compacted', async () => {

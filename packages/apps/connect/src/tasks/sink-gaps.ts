@@ -1,7 +1,7 @@
 /**
- * Decides what a sink does at a gap (decision 0023). Most sinks log it and continue. A sink that
- * keeps a copy of a database table would silently lack rows after deleted records, so it stops
- * there, unless its config explicitly sets `auto.offset.reset`.
+ * Decides what a sink does at a gap (decision 0023). Every sink stops at records that were deleted
+ * before it read them, unless its config explicitly sets `auto.offset.reset`. A sink that keeps a
+ * copy of a database table also needs those that were deleted before the sink was created.
  */
 import { type Client, formatPartition, type GapError, NaruError } from '@naru/client'
 import { ConnectError, type PartitionOffset } from '@naru/connect-api'
@@ -10,18 +10,26 @@ import type { TaskRun } from './task.ts'
 
 const resetKey = 'consumer.override.auto.offset.reset'
 
-/** Whether the sink must not simply continue after records that were deleted. */
+/** Whether the sink keeps copies, and has not been told to accept incomplete ones. */
 export function requiresAllRecords(plan: SinkPlan): boolean {
-  const isAccepted = plan.resolved[resetKey] !== undefined
-  return !isAccepted && plan.connector.requiresAllRecords?.(plan.config) === true
+  return !acceptsGaps(plan) && plan.connector.requiresAllRecords?.(plan.config) === true
+}
+
+function acceptsGaps(plan: SinkPlan): boolean {
+  return plan.resolved[resetKey] !== undefined
 }
 
 /** The sink needs the records from `position`, and the log starts at `nextOffset`. */
-export function gapError(position: PartitionOffset, nextOffset: bigint): ConnectError {
+export function gapError(
+  position: PartitionOffset,
+  nextOffset: bigint,
+  { isCopy = true } = {},
+): ConnectError {
+  const repair = isCopy ? ', and run naru connect verify --repair' : ''
   return new ConnectError(
     `Offsets ${position.offset} to ${nextOffset - 1n} of ${formatPartition(position)} were deleted before the sink read them`,
     {
-      hint: `Set ${resetKey}=earliest to continue without them, and run naru connect verify --repair. Consider raising the topic's retention.`,
+      hint: `Set ${resetKey}=earliest to continue without them${repair}. Consider raising the topic's retention.`,
     },
   )
 }
@@ -45,18 +53,21 @@ export function startPositionOf(plan: SinkPlan) {
 
 /**
  * Resolves with whether the sink requires the records in a gap. Otherwise, it may continue.
+ * @param readUpTo The offset up to which the sink's earlier runs have read the partition.
  * @throws GapError if the sink's config asks it to stop at any gap.
  */
 export async function isLoss(
   { plan, client }: Pick<TaskRun<SinkPlan>, 'plan' | 'client'>,
   gap: GapError,
+  readUpTo: bigint,
 ): Promise<boolean> {
   if (plan.settings[resetKey] === 'none') throw gap
-  if (gap.kind !== 'deleted' || !requiresAllRecords(plan)) return false
-  if (gap.offset === 0n) return !(await keepsEveryKey(client, gap.topic))
-  // A gap of one offset does not count. An offset that a sink keeps in its target is before a final
-  // transaction marker, so when an idle topic expires, its log starts one offset later.
-  return gap.nextOffset > gap.offset + 1n
+  if (gap.kind !== 'deleted' || acceptsGaps(plan)) return false
+  // An offset that a sink keeps in its target stays before a final transaction marker, and before
+  // the records that it has dropped. A copy drops none, so only the marker is harmless there.
+  const isMarker = gap.nextOffset === gap.offset + 1n
+  if (readUpTo >= gap.nextOffset && (isMarker || !requiresAllRecords(plan))) return false
+  return gap.offset > 0n || !(await keepsEveryKey(client, gap.topic))
 }
 
 /** Whether the topic has the last record of each key, wherever its log starts. */

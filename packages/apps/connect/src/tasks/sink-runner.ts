@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { SerialQueue } from '@naru/async'
-import { assert, min, sleep } from '@naru/base'
+import { assert, max, min, sleep } from '@naru/base'
 import {
   type AssignedPartition,
   type ConsumedRecord,
@@ -34,7 +34,7 @@ import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
-import { startPositionOf } from './sink-gaps.ts'
+import { gapError, isLoss, requiresAllRecords, startPositionOf } from './sink-gaps.ts'
 import { checkPositions, checkStoredOffset, commitMarked, withMarks } from './sink-marks.ts'
 import { SinkSpans } from './sink-spans.ts'
 import { TableTracker } from './table-tracker.ts'
@@ -76,6 +76,8 @@ class SinkRunner {
   readonly #failure = new AbortController()
   /** For each open partition, the position after the last successful `put`. */
   readonly #consumed = new Map<string, PartitionOffset>()
+  /** For each open partition, the offset up to which earlier runs have read it. */
+  readonly #starts = new Map<string, bigint>()
   /** For each partition, the last position whose leader epoch is known. */
   readonly #epochs = new Map<string, { offset: bigint; leaderEpoch: number }>()
   /** The batches that were fetched during a `put`. The next `put` delivers them together. */
@@ -178,11 +180,14 @@ class SinkRunner {
   readonly #onGap = async (gap: GapError): Promise<void> => {
     const { topic, partition, kind, offset, nextOffset } = gap
     this.#run.logger.warn('sink-gap', { topic, partition, kind, offset, nextOffset })
-    if (await this.#tables.stopAtLoss(gap)) return
+    const name = formatPartition(gap)
+    const isLost = await isLoss(this.#run, gap, this.#starts.get(name) ?? 0n)
+    if (this.#tables.stopAtLoss(gap, isLost && requiresAllRecords(this.#run.plan))) return
+    if (isLost) throw gapError(gap, nextOffset, { isCopy: false })
+    if (kind !== 'deleted') this.#starts.set(name, nextOffset)
     // Follows the puts of the earlier records. A commit of the old position would repeat the notice
     // after a restart, or skip the first records of a recreated topic.
     await this.#call(async () => {
-      const name = formatPartition(gap)
       this.#epochs.delete(name)
       if ((this.#consumed.get(name)?.offset ?? -1n) >= min(offset, nextOffset))
         this.#consumed.set(name, { topic, partition, offset: nextOffset })
@@ -220,11 +225,16 @@ class SinkRunner {
 
   async #open(task: SinkTask, partitions: readonly AssignedPartition[]): Promise<void> {
     this.#lastCommit = undefined
-    for (const partition of partitions) this.#consumed.set(formatPartition(partition), partition)
+    for (const partition of partitions) {
+      this.#consumed.set(formatPartition(partition), partition)
+      this.#starts.set(formatPartition(partition), partition.offset)
+    }
     const supplied = (await task.open?.(partitions.map(partitionOf))) ?? []
     for (const start of supplied) {
+      const name = formatPartition(start)
       await this.#consumer.seek(start, start.offset)
-      this.#consumed.set(formatPartition(start), start)
+      this.#consumed.set(name, start)
+      this.#starts.set(name, max(start.offset, this.#starts.get(name) ?? 0n))
     }
     const { client, plan, spec } = this.#run
     const groupId = sinkGroupOf(plan.resolved)
@@ -245,7 +255,10 @@ class SinkRunner {
       // Again, because a queued `open` may have added them since.
       this.#tables.close(partitions)
       this.#waits.close(partitions)
-      for (const partition of partitions) this.#epochs.delete(formatPartition(partition))
+      for (const name of partitions.map(formatPartition)) {
+        this.#epochs.delete(name)
+        this.#starts.delete(name)
+      }
       const open = partitions.filter((partition) =>
         this.#consumed.delete(formatPartition(partition)),
       )
@@ -344,6 +357,8 @@ class SinkRunner {
   async #commit(task: SinkTask): Promise<void> {
     const stored = await this.#stored(task)
     this.#tables.onStored(stored)
+    if (stored.some((it) => it.offset > (this.#starts.get(formatPartition(it)) ?? 0n)))
+      this.#run.onAdvance?.()
     if (this.#consumed.size > 0) await this.#commitOffsets(stored.map(this.#pastMarkers))
   }
 

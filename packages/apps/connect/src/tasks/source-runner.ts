@@ -72,6 +72,7 @@ class SourceRunner {
   /** Reset by each commit, so that the connector reads what it has committed. */
   #caughtUp: Promise<void> | undefined = Promise.resolve()
   #isCommitRequested = false
+  #hasSent = false
   #commitDueMs: number
 
   /** `offsets` must have caught up. */
@@ -199,11 +200,13 @@ class SourceRunner {
     if (newTopics.length > 0) await this.#writer.commitMarks()
     await abortable(this.#partitions.check(records), signal)
     await this.#writer.write(records, batch)
+    this.#hasSent ||= records.length > 0
     for (const [topic, count] of counts) host.onRecords(spec, topic, count)
   }
 
   async #commit(): Promise<void> {
     await this.#writer.commit()
+    if (this.#hasSent) this.#run.onAdvance?.()
     this.#commitDueMs = this.#run.clock.monotonic() + commitIntervalMs(this.#run)
   }
 }

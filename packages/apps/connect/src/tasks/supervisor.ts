@@ -8,14 +8,12 @@ import type { CommonSettings } from '../config/connector-keys.ts'
 import type { ConnectorPlan } from '../config/planner.ts'
 import { redactingLogger } from '../config/secrets.ts'
 import { isTransient, traceOf } from './failures.ts'
+import { Retries, type Retrying, stableRunMs } from './retries.ts'
 import { runSink } from './sink-runner.ts'
 import { runSource } from './source-runner.ts'
 import { TableStatuses, type TableSummary } from './table-statuses.ts'
 import type { TaskHost, TaskSpec, TaskStatus } from './task.ts'
 import { settlesWithin } from './waiting.ts'
-
-/** A failure after a longer run starts a new series of restarts. */
-const stableRunMs = 300_000
 
 /** The delay before the given consecutive restart, from 0. Undefined if the task must fail. */
 export function restartDelayMs(
@@ -43,18 +41,24 @@ export class Supervisor {
   readonly #onStatus: (status: TaskStatus) => void
   readonly #stopping = new AbortController()
   readonly #abandoning = new AbortController()
+  readonly #retries: Retries
   #tables: TableStatuses | undefined
 
   constructor(host: TaskHost, spec: TaskSpec, onStatus: (status: TaskStatus) => void) {
     this.#host = host
     this.#spec = spec
     this.#onStatus = onStatus
+    this.#retries = new Retries(host.clock)
     this.done = this.#supervise()
   }
 
   /** What the task's latest run has reported. */
   get tables(): TableSummary {
     return this.#tables?.summary ?? {}
+  }
+
+  get retrying(): Retrying | undefined {
+    return this.#retries.current
   }
 
   /** Lets the task commit and clean up, and abandons it if that takes too long. */
@@ -99,6 +103,7 @@ export class Supervisor {
           return this.#onStatus({ state: 'FAILED', trace })
         }
         this.#host.logger.warn('task-restarting', { ...this.#logFields, delayMs, trace })
+        this.#retries.onRestart(error)
         this.#onStatus({ state: 'RESTARTING', trace })
         await sleep(clock, delayMs, signal)
       }
@@ -109,8 +114,11 @@ export class Supervisor {
     const [host, spec] = [this.#host, this.#spec]
     const { clock } = host
     const logger = redactingLogger(host.logger, plan.redact, this.#logFields)
+    const retries = this.#retries
+    retries.onRun(plan.redact)
     await using cleanup = new AsyncDisposableStack()
-    const client = await host.openClient(`connector-${spec.connector}-${spec.id}`)
+    const clientId = `connector-${spec.connector}-${spec.id}`
+    const client = await host.openClient(clientId, retries.onClientEvent)
     const ended = cleanup.adopt(new AbortController(), (controller) => controller.abort())
     cleanup.defer(() => client.destroy())
     this.#abandoning.signal.addEventListener('abort', () => void client.destroy(), ended)
@@ -135,9 +143,19 @@ export class Supervisor {
       resolvePath: this.#resolvePath,
       reportTable: this.#tables.report,
       reportWarning: this.#tables.warn,
+      reportRetry: retries.report,
     }
     const signal = AbortSignal.any([this.#stopping.signal, reload.signal])
-    const run = { host, spec, client, clock, logger, signal, context }
+    const run = {
+      host,
+      spec,
+      client,
+      clock,
+      logger,
+      signal,
+      context,
+      onAdvance: retries.onProgress,
+    }
     logger.info('task-started')
     this.#onStatus({ state: 'RUNNING' })
     try {

@@ -31,7 +31,7 @@ import { awaitsDescription, isSubscribed } from '../verify/routing.ts'
 import { messageOf } from './failures.ts'
 import { findPassedRecords } from './passed-records.ts'
 import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
-import { gapError, isLoss, PartialCopyError, requiresAllRecords } from './sink-gaps.ts'
+import { gapError, PartialCopyError, requiresAllRecords } from './sink-gaps.ts'
 import type { Recovery, StoppedPartition } from './stopped-partition.ts'
 import {
   ConversionError,
@@ -135,13 +135,13 @@ export class TableTracker {
   }
 
   /**
-   * Stops the partition if the sink needs the records in a gap. Resolves with whether it did.
+   * Stops the partition if a table needs the records in a gap. Returns whether it did.
+   * @param isCopyAffected Whether the sink keeps copies, and the gap is a loss.
    * @throws ConnectError if records are lost, and the worker has no sources to ask.
    */
-  async stopAtLoss(gap: GapError): Promise<boolean> {
+  stopAtLoss(gap: GapError, isCopyAffected: boolean): boolean {
     const isNeeded =
-      (await isLoss(this.#run, gap)) ||
-      (gap.kind === 'deleted' && stopOf(this.#stateOf(gap)) !== undefined)
+      isCopyAffected || (gap.kind === 'deleted' && stopOf(this.#stateOf(gap)) !== undefined)
     if (isNeeded) this.#stopAtGap(gap, gap.nextOffset)
     return isNeeded
   }

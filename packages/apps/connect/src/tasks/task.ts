@@ -89,6 +89,8 @@ export interface TaskRun<Plan extends ConnectorPlan = ConnectorPlan> {
   readonly signal: AbortSignal
   /** What the connector receives, except for its signal. */
   readonly context: Omit<TaskContext<ConfigKeys>, 'signal'>
+  /** The run has stored records that the previous one had not. */
+  onAdvance?(): void
 }
 
 export function transactionalIdOf(worker: WorkerConfig, connector: string, taskId: number): string {

@@ -9,7 +9,7 @@ export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral'
 const tones: Readonly<Record<string, Tone>> = Object.fromEntries(
   Object.entries({
     good: 'active alive healthy stable running following mirroring allow recovered live',
-    warn: 'degraded demoted under-replicated paused waiting starting stopping restarting unassigned preparingrebalance completingrebalance reconciling assigning recovering',
+    warn: 'degraded demoted under-replicated paused waiting starting stopping restarting retrying unassigned preparingrebalance completingrebalance reconciling assigning recovering',
     bad: 'critical offline fenced unreachable down failed set_aside error deny',
   }).flatMap(([tone, states]) => states.split(' ').map((state) => [state, tone as Tone])),
 )

@@ -140,6 +140,7 @@ export class CoordinatorClient {
       this.#outage.unreportedSinceMs = nowMs
       this.#cluster.report('membership', error, this.#groupId)
     }
+    this.#cluster.observe?.({ type: 'retry', retries, error })
     await this.#cluster.backOff(retries, signal)
   }
 
@@ -170,6 +171,7 @@ export class CoordinatorClient {
           this.#expired = { atMs: this.#cluster.clock.monotonic(), error }
           throw error
         }
+        this.#cluster.observe?.({ type: 'retry', retries, error })
         await this.#cluster.backOff(retries)
       }
     }

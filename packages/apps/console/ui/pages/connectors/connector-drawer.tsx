@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { overallState } from '../../../src/connector-status.ts'
+import { overallState, taskState } from '../../../src/connector-status.ts'
 import { Code } from '../../components/code.tsx'
 import { Button } from '../../components/controls.tsx'
 import { Dialog, FormButton } from '../../components/dialog.tsx'
@@ -15,7 +15,7 @@ import { ConnectorTables } from './connector-tables.tsx'
 
 const taskColumns: Column<Task>[] = [
   { title: 'Task', cell: ({ id }) => id },
-  { title: 'State', cell: ({ state }) => <State value={state} /> },
+  { title: 'State', cell: (task) => <State value={taskState(task)} /> },
   { title: 'Worker', variant: 'mono', cell: (task) => task.worker_id ?? '–' },
 ]
 
@@ -29,7 +29,9 @@ export function ConnectorDrawer({ connector }: { connector: Connector }) {
   }
   const close = () => setParams({ connector: '' })
   const isPaused = ['PAUSED', 'STOPPED'].includes(status.connector.state)
-  const trace = [status.connector, ...status.tasks].find((part) => part.trace)?.trace
+  const retrying = status.tasks.find((task) => task.retrying)?.retrying
+  const others = status.tasks.filter((task) => !task.retrying)
+  const trace = [status.connector, ...others].find((part) => part.trace)?.trace
   return (
     <Dialog title={status.name} variant="drawer" onClose={close}>
       <div class="form">
@@ -60,6 +62,9 @@ export function ConnectorDrawer({ connector }: { connector: Connector }) {
         </div>
         {failure && <Notice>{failure}</Notice>}
         {trace && <Notice>{trace.split('\n')[0]}</Notice>}
+        {retrying && (
+          <Notice tone="warn">{`Retrying since ${retrying.since}: ${retrying.reason}`}</Notice>
+        )}
         <h3>Tasks</h3>
         <div class="card">
           <Table

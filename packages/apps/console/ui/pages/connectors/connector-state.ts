@@ -15,6 +15,7 @@ export interface Task {
   readonly state: string
   readonly worker_id: string | null
   readonly trace?: string
+  readonly retrying?: { readonly reason: string; readonly since: string }
   readonly warning?: string
   readonly tables?: readonly TaskTable[]
   readonly table_counts?: Readonly<Record<string, number>>

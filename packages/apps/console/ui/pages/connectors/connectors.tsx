@@ -1,4 +1,4 @@
-import { overallState } from '../../../src/connector-status.ts'
+import { overallState, taskState } from '../../../src/connector-status.ts'
 import { Search } from '../../components/controls.tsx'
 import { Empty, Page } from '../../components/layout.tsx'
 import { ServiceLoaded, useServiceQuery } from '../../components/service-page.tsx'
@@ -12,7 +12,7 @@ import { EditConnector } from './connector-editor.tsx'
 import { type Connector, unknownState, withUnknownState } from './connector-state.ts'
 
 function Tasks({ tasks }: { tasks: Connector['status']['tasks'] }) {
-  const count = (state: string) => tasks.filter((task) => task.state === state).length
+  const count = (state: string) => tasks.filter((task) => taskState(task) === state).length
   if (count(unknownState) > 0) return <>–</>
   if (count('FAILED') > 0)
     return <Badge tone="bad">{`${count('FAILED')} of ${tasks.length} failed`}</Badge>
