@@ -156,6 +156,24 @@ describe.each([
     })
   })
 
+  it.each([
+    ['an alias has no write index', 'no write index'],
+    ['its mapping is full', 'Limit of total fields'],
+  ])('does not discard records while %s', async (_, reason) => {
+    const isAlias = reason === 'no write index'
+    const name = isAlias ? 'moving' : 'full'
+    const settings = { 'mapping.total_fields.limit': isAlias ? 1000 : 1 }
+    for (const index of isAlias ? ['moving-1', 'moving-2'] : ['full-1'])
+      await request('PUT', index, { settings, aliases: { [name]: {} } })
+    const config = { 'schema.ignore': 'true', 'write.method': 'upsert', 'max.retries': '0' }
+    await using sink = sinkOf(config, { tolerance: 'all' })
+    await expect(sink.put([record(name, 'a', { x: 1, y: 2 })])).rejects.toMatchObject({
+      name: 'RetriableError',
+      message: expect.stringContaining(reason),
+    })
+    expect(sink.errors).toEqual([])
+  })
+
   // These distributions have no security plugin, so a proxy authenticates.
   it('sends credentials, and explains their rejection', async () => {
     await using proxy = http.createServer((incoming, outgoing) => {

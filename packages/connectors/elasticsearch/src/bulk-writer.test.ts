@@ -54,9 +54,35 @@ it('restarts the task after max.retries', async () => {
   await expect(write(['a'], () => overloaded)).rejects.toMatchObject({ name: 'RetriableError' })
 })
 
-it('does not blame a record for the state of its index', async () => {
-  const closed = { status: 400, error: { type: 'index_closed_exception', reason: 'closed' } }
-  await expect(write(['a'], () => closed)).rejects.toMatchObject({ name: 'ConnectError' })
+const illegal = (reason: string) => ({ type: 'illegal_argument_exception', reason })
+const fieldLimit = 'Limit of total fields [1000] has been exceeded while adding new fields [1]'
+
+it.each([
+  [400, { type: 'index_closed_exception', reason: 'closed' }],
+  [403, { type: 'cluster_block_exception', reason: 'blocked by: [FORBIDDEN/8/index write (api)]' }],
+  [400, illegal('no write index is defined for alias [products]')],
+  [400, illegal('pipeline with id [enrich] does not exist')],
+  [400, { ...illegal('non-existent pipeline [x]'), header: { processor_type: 'pipeline' } }],
+  [400, illegal('Validation Failed: 1: this action would add [2] total shards')],
+  [400, illegal('a reason of a later version')],
+  [400, illegal(fieldLimit)],
+  [400, { type: 'mapper_parsing_exception', caused_by: illegal(fieldLimit) }],
+  [400, { type: 'document_parsing_exception', reason: `[1:9] failed to parse: ${fieldLimit}` }],
+  [400, { type: 'mapper_parsing_exception', reason: 'Failed to parse mapping [_doc]: x' }],
+])('repeats a write after the error %i of the index: %j', async (status, error) => {
+  const results = [{ status, error }, { status: 201 }]
+  expect(await write(['a'], () => results.shift()!)).toEqual([])
+  expect(results).toEqual([])
+})
+
+it.each([
+  { type: 'mapper_parsing_exception', caused_by: illegal(`For input string: "${fieldLimit}"`) },
+  { type: 'strict_dynamic_mapping_exception', reason: 'mapping set to strict' },
+  illegal('Document contains at least one immense term in field="name"'),
+  illegal('mapper [tags] cannot be changed from type [long] to [text]'),
+  { ...illegal('field [ip] not present as part of path [ip]'), header: { processor_type: 'grok' } },
+])('blames the document for %j', async (error) => {
+  expect(await write(['a'], () => ({ status: 400, error }))).toMatchObject([{ error }])
 })
 
 it('returns the version conflicts, but not those of its own retries', async () => {

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
-import { RetriableError, retry, type TaskContext } from '@naru/connect-api'
-import { failureOf, type ItemResult, type ServerError } from './cluster.ts'
+import { RetriableError, type RetryContext, retryInTask, type TaskContext } from '@naru/connect-api'
+import { isDocumentAtFault } from './blame.ts'
+import { type ItemResult, itemFailureOf, type ServerError } from './cluster.ts'
 import type { keys } from './keys.ts'
 import type { Operation } from './operations.ts'
 
@@ -9,17 +10,7 @@ export interface RejectedDocument {
   readonly error: ServerError
 }
 
-type Context = Pick<TaskContext<typeof keys>, 'config' | 'clock' | 'signal'>
-
-/** Errors of one document. Others, such as a closed index, must not discard records. */
-const documentErrors = new Set([
-  'mapper_parsing_exception',
-  'mapper_exception',
-  'document_parsing_exception',
-  'strict_dynamic_mapping_exception',
-  'illegal_argument_exception',
-  'not_x_content_exception',
-])
+type Context = Pick<TaskContext<typeof keys>, 'config'> & RetryContext
 
 /** The error of a versioned write that the index has ignored. */
 export const versionConflict = 'version_conflict_engine_exception'
@@ -59,13 +50,10 @@ export class BulkWriter {
 
   /** Repeats `attempt` with exponential backoff while it throws `RetriableError`. */
   retrying(attempt: () => Promise<void>): Promise<void> {
-    const { config, clock, signal } = this.#context
-    return retry(attempt, {
-      clock,
-      signal,
+    const { config } = this.#context
+    return retryInTask(this.#context, attempt, {
       backoff: { initialMs: config['retry.backoff.ms'], maxMs: maxBackoffMs },
       maxRetries: config['max.retries'],
-      isRetriable: (error) => error instanceof RetriableError,
     })
   }
 
@@ -89,9 +77,9 @@ export class BulkWriter {
           continue
         }
         if (status === 404 && operation.record.value.value === null) continue
-        if (status === 400 && documentErrors.has(error.type)) rejected.set(operation, error)
+        if (isDocumentAtFault({ status, error })) rejected.set(operation, error)
         else {
-          const failure = failureOf(`Writing to the index ${operation.index}`, { status, error })
+          const failure = itemFailureOf(operation.index, { status, error })
           if (!(failure instanceof RetriableError)) throw failure
           failures.set(operation.id, failure)
         }

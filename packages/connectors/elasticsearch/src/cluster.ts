@@ -13,6 +13,7 @@ export interface ServerError {
   readonly type: string
   readonly reason?: string
   readonly caused_by?: ServerError
+  readonly header?: { readonly processor_type?: string | readonly string[] }
 }
 
 const hints: Readonly<Record<number, string>> = {
@@ -120,9 +121,22 @@ export function describe({ type, reason, caused_by }: ServerError): string {
   return `${type}: ${reason}${caused_by?.reason ? ` (${caused_by.reason})` : ''}`
 }
 
-export function failureOf(subject: string, { status, error }: ItemResult): ConnectError {
+function failureOf(subject: string, { status, error }: ItemResult): ConnectError {
   const message = `${subject} failed: HTTP ${status}${error?.type ? `, ${describe(error)}` : ''}`
   if (status >= 500 || status === 408 || status === 409 || status === 429)
     return new RetriableError(message, { hint: "Check the cluster's health and disk space." })
   return new ConnectError(message, { hint: hints[status] ?? 'Check the state of the index.' })
+}
+
+/**
+ * The failure of a write that is not the document's fault. An alias without a write index, a block
+ * or a full mapping ends with a change of the index, so the write is repeated until then.
+ */
+export function itemFailureOf(index: string, result: ItemResult): ConnectError {
+  const failure = failureOf(`Writing to the index ${index}`, result)
+  const isIndexState = result.status === 400 || result.error?.type === 'cluster_block_exception'
+  if (failure instanceof RetriableError || !isIndexState) return failure
+  return new RetriableError(failure.message, {
+    hint: 'Correct the index, its alias or its template, or remove its blocks. The task then continues by itself.',
+  })
 }
