@@ -67,7 +67,8 @@ describe('the commit protocol', () => {
     await using last = new SinkDriver(store.connector(), { ...json, 'flush.size': '1' })
     await last.put(recordsOf(range(recordCount)))
     expect(idsIn(store), `seed ${seed}`).toEqual(range(recordCount))
-    expect(store.files.size - Object.keys(store.visible).length, `seed ${seed}`).toBe(1)
+    const logFiles = [...store.files.keys()].filter((path) => path.startsWith(logDirectory))
+    expect(logFiles.length, `seed ${seed}`).toBe(1)
   }
 
   it('writes each record once despite crashes, zombies and wall-clock partitioning', async () => {

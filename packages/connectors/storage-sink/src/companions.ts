@@ -20,7 +20,12 @@ export type CompanionName = (typeof companionNames)[number]
 export interface Companion {
   readonly name: CompanionName
   readonly format: FileFormat
+  /** Whether the file is in {@link detachedDirectory} instead of beside its values. */
+  readonly isDetached?: boolean
 }
+
+/** Mirrors the directories of the topics, where query engines do not take its files for data. */
+export const detachedDirectory = '_commits/_offsets'
 
 const optionalText: DataSchema = { type: 'string', optional: true }
 

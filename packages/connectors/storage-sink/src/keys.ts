@@ -199,7 +199,7 @@ export const storageKeys = {
     oneOf: ['', 'true', 'false'],
     isCaseInsensitive: true,
     documentation:
-      'Whether to write the keys, offsets and timestamps beside each file. Required if records have keys.',
+      'Whether to write the keys, offsets and timestamps beside each file. Required if records have keys. While it is unset, offsets and timestamps are kept in `_commits/_offsets`.',
   },
   'keys.format.class': {
     type: 'string',

@@ -61,7 +61,10 @@ function companionsOf(config: StorageConfig): Companion[] {
     if (config[`store.kafka.${name}`] === 'true')
       companions.push({ name, format: formatOf(config[`${name}.format.class`], config) })
   }
-  if (companions.length > 0) companions.push({ name: 'offsets', format: jsonFormat('gzip') })
+  const isDetached = companions.length === 0
+  // A config that omits the keys on purpose is that of an export, which needs no timestamps.
+  if (!isDetached || config['store.kafka.keys'] !== 'false')
+    companions.push({ name: 'offsets', format: jsonFormat('gzip'), isDetached })
   return companions
 }
 

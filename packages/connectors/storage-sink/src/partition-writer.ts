@@ -2,7 +2,7 @@ import type { Clock } from '@naru/base'
 import { ConnectError, DataError, type SinkRecord } from '@naru/connect-api'
 import type { SchemaAndValue } from '@naru/data'
 import type { CommitLog } from './commit-log.ts'
-import { type Companion, rowOf } from './companions.ts'
+import { type Companion, detachedDirectory, rowOf } from './companions.ts'
 import type { FileStore } from './file-store.ts'
 import type { FileFormat } from './formats/format.ts'
 import type { Layout } from './layout/layout.ts'
@@ -36,6 +36,7 @@ interface Row {
   readonly suffix: string
   readonly format: FileFormat
   readonly data: SchemaAndValue
+  readonly isDetached?: boolean | undefined
 }
 
 /** The uncommitted records. */
@@ -126,9 +127,9 @@ export class PartitionWriter {
     const rows: Row[] = []
     if (record.value.value !== null)
       rows.push({ suffix: '', format, data: this.#projector.project(record.value) })
-    for (const { name, format } of companions) {
+    for (const { name, format, isDetached } of companions) {
       const data = rowOf[name](record)
-      if (data.value !== null) rows.push({ suffix: `.${name}`, format, data })
+      if (data.value !== null) rows.push({ suffix: `.${name}`, format, data, isDetached })
     }
     return rows
   }
@@ -148,6 +149,7 @@ export class PartitionWriter {
     const { store, layout } = this.#options
     const { suffix, format, data } = row
     const { originalTopic, partition, offset } = record
+    const directory = row.isDetached ? `${detachedDirectory}/${group}` : group
     return new OpenFile({
       store,
       encoder: await format.open(data.schema).catch((error) => {
@@ -156,7 +158,7 @@ export class PartitionWriter {
       blockBytes: format.blockBytes,
       stagingPath: this.#log.stagingPath(),
       pathOf: (lastOffset) =>
-        layout.pathOf(group, { originalTopic, partition, offset }, lastOffset) +
+        layout.pathOf(directory, { originalTopic, partition, offset }, lastOffset) +
         suffix +
         format.extension,
     })

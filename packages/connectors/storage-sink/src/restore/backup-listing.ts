@@ -7,7 +7,7 @@
 import { basename, dirname } from 'node:path/posix'
 import { ConnectError } from '@naru/connect-api'
 import { type CommitProgress, readProgress } from '../commit-log.ts'
-import { type CompanionName, companionNames } from '../companions.ts'
+import { type CompanionName, companionNames, detachedDirectory } from '../companions.ts'
 import { joinPath } from '../layout/layout.ts'
 import type { FileSource, StoredFile } from './file-source.ts'
 
@@ -96,7 +96,11 @@ async function listFileSets(source: FileSource, options: ListingOptions) {
     String.raw`^(.*/)?([\w.-]+)${delimiter}(\d{1,9})${delimiter}(\d{1,20})(?=$|\.[^/]*$)`,
   )
   const found = new Map<string, { topic: string; partition: number; sets: Map<bigint, FileSet> }>()
+  /** By the path that each would have beside its values. */
+  const detached = new Map<string, StoredFile>()
   for await (const file of source.walk(options.root)) {
+    const beside = file.path.replace(`${detachedDirectory}/`, '')
+    if (beside !== file.path) detached.set(beside, file)
     if (/(^|\/)_commits\/|\/$/.test(file.path)) continue
     const [base, , topic = '', partition, offset = ''] = pattern.exec(file.path) ?? []
     if (base === undefined) options.onForeignFile(file.path)
@@ -108,6 +112,11 @@ async function listFileSets(source: FileSource, options: ListingOptions) {
   }
   const ordered = found.entries().map(([key, { topic, partition, sets }]) => {
     const fileSets = [...sets.values()].sort((a, b) => Number(a.firstOffset - b.firstOffset))
+    for (const { base, files } of fileSets) {
+      // One whose values were moved or deleted stays unused.
+      const offsets = detached.get(`${base}.offsets.json.gz`)
+      if (offsets !== undefined && !files.has('offsets')) files.set('offsets', offsets)
+    }
     return [key, { topic, partition, fileSets }] as const
   })
   return new Map<string, PartitionBackup>(ordered)

@@ -187,6 +187,20 @@ describe('a restore', () => {
     expect(valuesOf(await read(store, {}))).toEqual([value, value])
   })
 
+  it('keeps the timestamps and the order of keyless records at the defaults', async () => {
+    const store = new MemoryStore()
+    const inputs = [0, 1, 0, 1].map((kind, index) => ({
+      value: { schema: schemas[kind]!, value: { group: `${index}`, ...(kind && { more: '' }) } },
+      timestamp: 1000 + index,
+    }))
+    await write(store, { 'flush.size': '4' }, inputs)
+    expect(await read(store, {})).toMatchObject(inputs)
+    const values = [...store.files.keys()].filter((path) => path.startsWith('topics/test/'))
+    expect(values).toEqual([expect.stringMatching(/0\.avro$/), expect.stringMatching(/1\.avro$/)])
+    store.files.delete(values[0]!)
+    expect(await read(store, {})).toMatchObject([inputs[1]!, inputs[3]!])
+  })
+
   it('keeps keys beside their values when a record is rejected', async () => {
     const store = new MemoryStore()
     const config = { ...backup, 'format.class': 'string', 'flush.size': '2' }
