@@ -9,6 +9,7 @@ import type { ConnectRecord, RawConfig, SinkConnector } from '@naru/connect-api'
 import { configure, SinkDriver, SourceDriver } from '@naru/connect-api/testing'
 import { connectors } from '@naru/connector-s3'
 import { type DataSchema, Decimal, stringifyJson, Temporal, type Value } from '@naru/data'
+import { foregroundClock } from '@naru/platform'
 import avro from 'avsc'
 import { uncompressSync } from 'snappy'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -42,10 +43,10 @@ beforeAll(async () => {
     'aws.access.key.id': credentials.accessKeyId,
     'aws.secret.access.key': credentials.secretAccessKey,
   }
-  store = new S3Store(
-    configure(s3Sink, { ...config, 'flush.size': '1' }),
-    new AbortController().signal,
-  )
+  store = new S3Store(configure(s3Sink, { ...config, 'flush.size': '1' }), {
+    clock: foregroundClock,
+    signal: new AbortController().signal,
+  })
 })
 
 afterAll(async () => {

@@ -70,7 +70,7 @@ const clients = {
   },
   'the S3 connectors': (resources: AsyncDisposableStack) => {
     const { config } = parseConfig(s3Keys, { 's3.bucket.name': 'bucket', 'store.url': endpoint })
-    const store = resources.use(new ConnectorStore(config, signal))
+    const store = resources.use(new ConnectorStore(config, { clock: systemClock, signal }))
     return () => store.read('a')
   },
   'the Iceberg sink': (resources: AsyncDisposableStack) => {
@@ -87,7 +87,11 @@ describe.for(Object.entries(methods))('with %s', ([, variablesFor]) => {
     onTestFinished(() => void vi.unstubAllEnvs())
     for (const name of Object.keys(process.env))
       if (name.startsWith('AWS_')) vi.stubEnv(name, undefined)
-    const variables = { ...variablesFor(tokenFile), HOME: directory.path }
+    const variables = {
+      ...variablesFor(tokenFile),
+      HOME: directory.path,
+      AWS_EC2_METADATA_DISABLED: 'true',
+    }
     for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
     await using resources = new AsyncDisposableStack()
     const read = open(resources)

@@ -1,14 +1,18 @@
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
-import { createServer, type IncomingHttpHeaders } from 'node:http'
+import { createServer, type IncomingHttpHeaders, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { configure } from '@naru/connect-api/testing'
+import { foregroundClock } from '@naru/platform'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { S3Reader } from './s3-reader.ts'
+import { s3Sink } from './s3-sink.ts'
 import { s3Source } from './s3-source.ts'
+import { S3Store } from './s3-store.ts'
 
 /** A proxy that responds for the token service and the store. Its sessions last one minute. */
 async function startProxy(allowsRole: boolean, overrides: Record<string, string> = {}) {
@@ -41,7 +45,10 @@ async function startProxy(allowsRole: boolean, overrides: Record<string, string>
     's3.proxy.password': 'p@ss:%',
     ...overrides,
   })
-  const reader = new S3Reader(config, new AbortController().signal)
+  const reader = new S3Reader(config, {
+    clock: foregroundClock,
+    signal: new AbortController().signal,
+  })
   const dispose = () => {
     reader[Symbol.dispose]()
     server.close().closeAllConnections()
@@ -84,6 +91,7 @@ it('follows the AWS credentials file', async () => {
   onTestFinished(() => void vi.unstubAllEnvs())
   vi.stubEnv('AWS_SHARED_CREDENTIALS_FILE', file)
   vi.stubEnv('AWS_PROFILE', 'naru')
+  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true')
   using proxy = await startProxy(true, {
     'aws.access.key.id': '',
     'aws.secret.access.key': '',
@@ -96,4 +104,71 @@ it('follows the AWS credentials file', async () => {
     await proxy.reader.read('a')
     expect(proxy.requests.at(-1)?.headers.authorization).toContain(`Credential=${keyId}/`)
   }
+})
+
+/** A store whose worker has no other credentials than those of a provider at `/credentials`. */
+async function startStore(listener: RequestListener) {
+  const server = createServer(listener)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const home = mkdtempDisposableSync(join(tmpdir(), 'naru-aws-'))
+  for (const name of Object.keys(process.env))
+    if (name.startsWith('AWS_')) vi.stubEnv(name, undefined)
+  vi.stubEnv('HOME', home.path)
+  vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true')
+  vi.stubEnv('AWS_CONTAINER_CREDENTIALS_FULL_URI', `${url}/credentials`)
+  const config = configure(s3Sink, {
+    's3.bucket.name': 'lake',
+    'store.url': url,
+    'flush.size': '1',
+    's3.part.retries': '1',
+  })
+  const reportRetry = vi.fn()
+  const { signal } = new AbortController()
+  const store = new S3Store(config, { clock: foregroundClock, signal, reportRetry })
+  onTestFinished(() => {
+    store[Symbol.dispose]()
+    server.close().closeAllConnections()
+    vi.unstubAllEnvs()
+    home.remove()
+  })
+  return { store, reportRetry }
+}
+
+const session = JSON.stringify({
+  AccessKeyId: 'key',
+  SecretAccessKey: 'secret',
+  Token: 'token',
+  Expiration: '2999-01-01T00:00:00Z',
+})
+
+it('retries and reports an outage of the credential provider', async () => {
+  let isDown = true
+  const { store, reportRetry } = await startStore(({ url }, response) => {
+    if (url !== '/credentials') response.end('content')
+    else response.writeHead(isDown ? 503 : 200).end(isDown ? '' : session)
+  })
+  const failure = {
+    name: 'RetriableError',
+    message: expect.stringContaining('CredentialsProviderError'),
+  }
+  await expect(store.read('a')).rejects.toMatchObject(failure)
+  expect(reportRetry.mock.calls.map(([, error]) => error)).toMatchObject([failure, undefined])
+  isDown = false
+  expect(String(await store.read('a'))).toBe('content')
+})
+
+it('sends the checksum that Object Lock requires with each upload', async () => {
+  const checksums: unknown[] = []
+  const { store } = await startStore(async (request, response) => {
+    await text(request)
+    if (request.method === 'PUT') checksums.push(request.headers['content-md5'])
+    const upload =
+      '<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>'
+    response.end(request.url === '/credentials' ? session : request.method === 'POST' ? upload : '')
+  })
+  await store.write('a', Buffer.from('file'))
+  await store.createIfAbsent('b', Buffer.from('entry'))
+  await (await store.upload('c')).write(Buffer.from('part'))
+  expect(checksums).toEqual(['file', 'entry', 'part'].map((body) => hash('md5', body, 'base64')))
 })

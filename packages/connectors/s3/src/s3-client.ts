@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import { S3 } from '@aws-sdk/client-s3'
@@ -17,7 +18,7 @@ export type CredentialsProvider = () => Promise<{
 /** @param provider Replaces the credentials of the config. */
 export function createS3Client(config: S3ConnectionConfig, provider?: CredentialsProvider): S3 {
   const endpoint = config['store.url']
-  return new S3({
+  const client = new S3({
     ...transportOf(config),
     region: config['s3.region'],
     ...(endpoint && { endpoint, forcePathStyle: config['s3.path.style.access.enabled'] }),
@@ -26,6 +27,16 @@ export function createS3Client(config: S3ConnectionConfig, provider?: Credential
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
   })
+  // A bucket with Object Lock rejects an upload that has no checksum, and every store knows MD5.
+  client.middlewareStack.add(
+    (next) => (args) => {
+      const { headers, body } = args.request as { headers: Record<string, string>; body?: Buffer }
+      if (body !== undefined) headers['content-md5'] = hash('md5', body, 'base64')
+      return next(args)
+    },
+    { step: 'build' },
+  )
+  return client
 }
 
 function credentialsOf(config: S3ConnectionConfig) {
@@ -69,7 +80,8 @@ export function defaultChain() {
 
 function transportOf(config: S3ConnectionConfig) {
   return {
-    maxAttempts: config['s3.part.retries'] + 1,
+    // `S3Reader` retries, so that the task's status shows it.
+    maxAttempts: 1,
     requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000, ...agentsOf(config) },
   }
 }

@@ -1,19 +1,30 @@
 import type { S3 } from '@aws-sdk/client-s3'
-import { RetriableError } from '@naru/connect-api'
+import { RetriableError, type RetryContext, retryInTask } from '@naru/connect-api'
+import { systemRandom } from '@naru/platform'
 import type { FileSource, StoredFile } from '@naru/storage-sink'
 import { type CredentialsProvider, createS3Client } from './s3-client.ts'
-import { describeFailure, unless } from './s3-errors.ts'
+import { describeFailure, isWorthRepeating, unless } from './s3-errors.ts'
 import type { S3ConnectionConfig } from './s3-keys.ts'
+
+const backoff = { initialMs: 100, maxMs: 20_000, random: systemRandom }
 
 /** Lists and reads the objects of a bucket. */
 export class S3Reader implements FileSource, Disposable {
   protected readonly client: S3
   protected readonly options: { readonly abortSignal: AbortSignal }
   readonly #bucket: string
+  readonly #maxRetries: number
+  readonly #context: RetryContext
 
-  constructor(config: S3ConnectionConfig, signal: AbortSignal, credentials?: CredentialsProvider) {
+  constructor(
+    config: S3ConnectionConfig,
+    context: RetryContext,
+    credentials?: CredentialsProvider,
+  ) {
     this.client = createS3Client(config, credentials)
-    this.options = { abortSignal: signal }
+    this.options = { abortSignal: context.signal }
+    this.#context = context
+    this.#maxRetries = config['s3.part.retries']
     this.#bucket = config['s3.bucket.name']
   }
 
@@ -59,15 +70,20 @@ export class S3Reader implements FileSource, Disposable {
     this.client.destroy()
   }
 
-  protected async attempt<Result>(
+  /** Repeats `request` after a transient failure. */
+  protected attempt<Result>(
     action: string,
     path: string,
     request: (object: { Bucket: string; Key: string }) => Promise<Result>,
   ): Promise<Result> {
-    try {
-      return await request({ Bucket: this.#bucket, Key: path })
-    } catch (error) {
-      throw describeFailure(`${action} s3://${this.#bucket}/${path}`, error as Error)
-    }
+    const once = () =>
+      request({ Bucket: this.#bucket, Key: path }).catch((error: Error) => {
+        throw describeFailure(`${action} s3://${this.#bucket}/${path}`, error)
+      })
+    return retryInTask(this.#context, once, {
+      backoff,
+      maxRetries: this.#maxRetries,
+      isRetriable: isWorthRepeating,
+    })
   }
 }

@@ -25,7 +25,7 @@ export const s3Source = defineSource({
   supportsExactlyOnce: () => true,
   async *read(context) {
     const { S3Reader } = await import('./s3-reader.ts')
-    const reader = context.resources.use(new S3Reader(context.config, context.signal))
+    const reader = context.resources.use(new S3Reader(context.config, context))
     yield* new RestoreTask(reader, context).run()
   },
 })

@@ -1,4 +1,4 @@
-import { ConnectError } from '@naru/connect-api'
+import { ConnectError, type RetryContext } from '@naru/connect-api'
 import type { FileStore, StagedFile, Upload } from '@naru/storage-sink'
 import type { CredentialsProvider } from './s3-client.ts'
 import { unless } from './s3-errors.ts'
@@ -18,8 +18,8 @@ export class S3Store extends S3Reader implements FileStore {
   readonly partBytes: number
   readonly #encryption
 
-  constructor(config: S3Config, signal: AbortSignal, credentials?: CredentialsProvider) {
-    super(config, signal, credentials)
+  constructor(config: S3Config, context: RetryContext, credentials?: CredentialsProvider) {
+    super(config, context, credentials)
     this.partBytes = config['s3.part.size']
     this.#encryption = {
       ServerSideEncryption: config['s3.ssea.name'] || undefined,

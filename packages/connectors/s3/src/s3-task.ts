@@ -7,7 +7,7 @@ export async function startS3Task(
   options: Omit<StorageTaskOptions, 'store'>,
 ): Promise<SinkTask> {
   const { S3Store } = await import('./s3-store.ts')
-  const store = context.resources.use(new S3Store(context.config, context.signal))
+  const store = context.resources.use(new S3Store(context.config, context))
   // Some stores create a missing bucket on the first write.
   await store.list(joinPath(options.root, '_commits'))
   await store.checkConditionalWrites(joinPath(options.root, '_commits', '_probe'))

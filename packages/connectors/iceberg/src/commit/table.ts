@@ -1,13 +1,19 @@
 /** One table of a catalog, as a task sees it. */
-import { Backoff } from '@naru/async'
 import type { Random } from '@naru/base'
-import { ConnectError, RetriableError, type TaskContext } from '@naru/connect-api'
+import {
+  ConnectError,
+  RetriableError,
+  type RetryContext,
+  retryInTask,
+  type TaskContext,
+} from '@naru/connect-api'
 import type { ByteRange, Catalog, CommitOutcome, FileIo } from '../io/catalog.ts'
 import { decodeManifestList, type ManifestFile } from '../spec/manifest-list.ts'
 import type { Snapshot, TableChange, TableMetadata } from '../spec/metadata.ts'
 
 export interface TableContext
-  extends Pick<TaskContext<unknown>, 'connectorName' | 'clock' | 'logger' | 'signal'> {
+  extends RetryContext,
+    Pick<TaskContext<unknown>, 'connectorName' | 'logger'> {
   readonly catalog: Catalog
   readonly random: Random
 }
@@ -15,6 +21,15 @@ export interface TableContext
 /** A file of a snapshot is gone, typically because the snapshot has expired since it was loaded. */
 export class MissingFileError extends Error {
   override readonly name = 'MissingFileError'
+}
+
+/** An attempt to change a table has met a conflict, or has an unknown outcome. */
+class UnconfirmedError extends RetriableError {
+  constructor(table: string) {
+    super(`The catalog confirmed no commit to table ${table}`, {
+      hint: 'Check the catalog. With many writers, raise iceberg.control.commit.interval-ms.',
+    })
+  }
 }
 
 const maxAttempts = 30
@@ -55,21 +70,22 @@ export class Table {
    * @throws RetriableError if it does not succeed.
    */
   async update(attempt: (metadata: TableMetadata) => Promise<boolean>): Promise<void> {
-    const { clock, random, signal } = this.context
-    const backoff = new Backoff(clock, { initialMs: 50, maxMs: 2000, random })
+    const { random, signal } = this.context
     let cause: MissingFileError | undefined
-    for (let attempts = 0; attempts < maxAttempts && !signal.aborted; attempts++) {
-      if (attempts > 0) await backoff.wait(signal)
+    const confirm = async () => {
       try {
-        if (await attempt(await this.refresh())) return
+        if (!signal.aborted && (await attempt(await this.refresh()))) return
       } catch (error) {
         if (!(error instanceof MissingFileError)) throw error
         if (error.message === cause?.message) throw new ConnectError(error.message)
         cause = error
       }
+      throw new UnconfirmedError(this.name)
     }
-    throw new RetriableError(`The catalog confirmed no commit to table ${this.name}`, {
-      hint: 'Check the catalog. With many writers, raise iceberg.control.commit.interval-ms.',
+    await retryInTask(this.context, confirm, {
+      backoff: { initialMs: 50, maxMs: 2000, random },
+      maxRetries: maxAttempts - 1,
+      isRetriable: (error) => error instanceof UnconfirmedError,
     })
   }
 

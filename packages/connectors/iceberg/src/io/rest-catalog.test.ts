@@ -150,3 +150,9 @@ it('signs requests as botocore does, and moves the token to another header', asy
     '30ecedebf002efe8360e5b7cc5994269c5d7b69f58d08f06de3e3f3884eb2c31',
   ])
 })
+
+it('says that a new table is not staged, as S3 Tables and Nessie require', async () => {
+  const { catalog, requests } = await connect({}, () => new Response(table))
+  await catalog.create('db.t', { schema: {}, spec: {}, properties: {} } as never)
+  expect(requests.at(-1)).toContain('"stage-create":false')
+})

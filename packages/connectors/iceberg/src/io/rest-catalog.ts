@@ -1,5 +1,5 @@
 /** A client of Iceberg's REST catalog API (rest-catalog-open-api.yaml). */
-import { ConnectError, RetriableError, retry } from '@naru/connect-api'
+import { ConnectError, RetriableError, retryInTask } from '@naru/connect-api'
 import { parseJson } from '@naru/data'
 import type { TextResponse } from '@naru/platform/http'
 import {
@@ -64,6 +64,8 @@ export class RestCatalog implements Catalog {
       name,
       schema,
       'partition-spec': spec,
+      // Optional in the spec, but S3 Tables and Nessie require it.
+      'stage-create': false,
       properties: { ...properties, 'format-version': '2' },
     })
     if (!response.ok && response.status !== 409) throw rejection(subject, response)
@@ -102,15 +104,12 @@ export class RestCatalog implements Catalog {
   }
 
   async #load(table: string): Promise<LoadTableResult | undefined> {
-    const { clock, signal } = this.#context
     const subject = `Loading table ${table}`
     // A restart would discard the task's files, so a short outage is waited out.
-    const response = await retry(() => this.#session.send(subject, this.#url(table)), {
-      clock,
-      signal,
+    const request = () => this.#session.send(subject, this.#url(table))
+    const response = await retryInTask(this.#context, request, {
       backoff: { initialMs: 100, maxMs: 2000 },
       maxRetries: 5,
-      isRetriable: (error) => error instanceof RetriableError,
     })
     return response.status === 404 ? undefined : bodyOf(subject, response)
   }

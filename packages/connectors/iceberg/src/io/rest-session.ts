@@ -1,5 +1,10 @@
 /** Authenticated requests to a REST catalog. */
-import { ConnectError, RetriableError, type TaskContext } from '@naru/connect-api'
+import {
+  ConnectError,
+  RetriableError,
+  type RetryContext,
+  type TaskContext,
+} from '@naru/connect-api'
 import { RequestSigner } from '@naru/connector-s3/store'
 import { stringifyJson } from '@naru/data'
 import { dateOf } from '@naru/platform'
@@ -7,7 +12,7 @@ import { type Fetch, type HttpRequest, sendRequest, type TextResponse } from '@n
 import { isSigned } from '../keys.ts'
 import type { Properties } from '../spec/metadata.ts'
 
-export interface SessionContext extends Pick<TaskContext<unknown>, 'clock' | 'logger' | 'signal'> {
+export interface SessionContext extends RetryContext, Pick<TaskContext<unknown>, 'logger'> {
   readonly fetch: Fetch
 }
 

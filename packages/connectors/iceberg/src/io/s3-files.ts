@@ -1,12 +1,10 @@
 /** The files of one table in S3, with the properties of Iceberg's `S3FileIO`. */
-import { ConnectError, RetriableError, type TaskContext } from '@naru/connect-api'
+import { ConnectError, RetriableError, type RetryContext } from '@naru/connect-api'
 import { parseConfig } from '@naru/connect-api/internal'
 import { type CredentialsProvider, S3Store, s3Keys } from '@naru/connector-s3/store'
 import { dateOf } from '@naru/platform'
 import type { Properties } from '../spec/metadata.ts'
 import type { ByteRange, FileIo, FileUpload } from './catalog.ts'
-
-type Context = Pick<TaskContext<unknown>, 'clock' | 'signal'>
 
 const encryptionNames: Readonly<Record<string, string>> = { none: '', s3: 'AES256', kms: 'aws:kms' }
 /** For temporary credentials whose expiry the catalog does not state. */
@@ -18,13 +16,13 @@ const hint =
 export class S3Files implements FileIo {
   readonly partBytes = 8 << 20
   readonly #propertiesOf: (location: string) => Promise<Properties>
-  readonly #context: Context
+  readonly #context: RetryContext
   /** By directory, because a catalog may vend different credentials for each prefix. */
   readonly #stores = new Map<string, Promise<S3Store>>()
   readonly #opened = new DisposableStack()
 
   /** @param propertiesOf Asks the catalog, so that each call may yield new credentials. */
-  constructor(propertiesOf: (location: string) => Promise<Properties>, context: Context) {
+  constructor(propertiesOf: (location: string) => Promise<Properties>, context: RetryContext) {
     this.#propertiesOf = propertiesOf
     this.#context = context
   }
@@ -95,7 +93,7 @@ export class S3Files implements FileIo {
       throw new ConnectError(`The catalog's S3 settings are invalid: ${problems[0]?.message}`)
     const hasKey = properties['s3.access-key-id'] !== undefined
     const credentials = hasKey ? this.#credentials(directory, properties) : undefined
-    return this.#opened.use(new S3Store(config, this.#context.signal, credentials))
+    return this.#opened.use(new S3Store(config, this.#context, credentials))
   }
 
   /** The SDK calls the provider again shortly before the credentials expire. */
