@@ -12,7 +12,7 @@ export const proxyKeys = {
     type: 'boolean',
     default: 'false',
     documentation:
-      'Whether to write with a schema that has write rules, without running them. Otherwise such a write fails.',
+      'Whether to write and read with a schema that has rules, without running them. Otherwise that fails.',
   },
   'advertised.listeners': {
     type: 'string',

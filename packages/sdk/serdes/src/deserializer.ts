@@ -48,7 +48,8 @@ export class SchemaDeserializer<T = Value> implements Deserializer<T> {
    * `SchemaRegistryError` if its schema cannot be fetched, and `SchemaError` if that is unusable.
    *
    * With `context`, a `__key_schema_id` or `__value_schema_id` header takes the place of the
-   * prefix, and the topic's subject selects the schema context of an id. Rules are not run.
+   * prefix, and the topic's subject selects the schema context of an id. A schema with read rules
+   * fails with `SchemaError`, unless the client has `skipRules`.
    */
   deserialize(data: Buffer, context?: SerdeContext): T | Promise<T> {
     const header = context && schemaIdHeaderOf(context)

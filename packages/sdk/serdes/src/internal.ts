@@ -6,6 +6,7 @@ export { memoize } from './memoize.ts'
 export { RecordCodec } from './record-codec.ts'
 export { contextOf, qualifySubject } from './registry/contexts.ts'
 export { LoadingCache } from './registry/loading-cache.ts'
+export { ReadRulesError } from './registry/rules.ts'
 export { hasSchemaIdHeader, schemaIdHeaderName, withPrefix } from './schema-id-header.ts'
 export { subjectName } from './subject-name.ts'
 export { decimalFromBytes, decimalToBytes, maxDigits, toDecimal } from './values/decimal.ts'
@@ -19,6 +20,7 @@ export {
   toArray,
   toDouble,
   toFloat,
+  toFloat64,
   toInt64,
   toStruct,
   toText,

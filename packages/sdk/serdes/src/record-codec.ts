@@ -17,7 +17,7 @@ export function schemaIdOf(data: Buffer): number | undefined {
 
 /**
  * Converts keys or values of one registered schema. All methods throw `SerializationError`.
- * Encoding throws `SchemaError` if the schema has write rules, unless the client has `skipRules`.
+ * They throw `SchemaError` if they would skip a rule, unless the client has `skipRules`.
  *
  * @example
  * ```ts
@@ -40,11 +40,13 @@ export class RecordCodec {
   readonly #codec: PayloadCodec
   readonly #maxValues: number
   readonly #writeError: Error | undefined
+  readonly #readError: Error | undefined
 
   /** @internal */
-  constructor(id: number, schema: CompiledSchema, writeError?: Error) {
+  constructor(id: number, schema: CompiledSchema, writeError?: Error, readError?: Error) {
     const { schemaType, name, size, codec, limits } = schema
     this.#writeError = writeError
+    this.#readError = readError
     this.id = id
     this.schemaType = schemaType
     this.name = name
@@ -112,6 +114,7 @@ export class RecordCodec {
   }
 
   #payloadOf(data: Buffer): Buffer {
+    if (this.#readError !== undefined) throw this.#readError
     const id = schemaIdOf(data)
     if (id === this.id) return data.subarray(headerSize)
     throw new SerializationError(`expected schema id ${this.id}, got ${id ?? 'none'}`)

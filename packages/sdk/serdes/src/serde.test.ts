@@ -107,13 +107,32 @@ describe('serializer', () => {
     else expect(await write(false)).toEqual(framed('00'))
   })
 
+  it.each<[RuleSet, boolean]>([
+    [{ domainRules: [mask] }, true],
+    [{ encodingRules: [{ ...mask, mode: 'READ' }] }, true],
+    [{ domainRules: [{ ...mask, mode: 'WRITE' }] }, false],
+    [{ domainRules: [{ ...mask, disabled: true }] }, false],
+    [{ domainRules: [mask], enableAt: 'GATEWAY' }, false],
+  ])('skips a read rule only if asked to: %j', async (ruleSet, isRejected) => {
+    const read = async (skipRules: boolean) => {
+      const { registry } = setup({ 'GET /schemas/ids/1': { ...schema, ruleSet } }, { skipRules })
+      return new SchemaDeserializer(registry).deserialize(framed('00'))
+    }
+    expect(await read(true)).toBe('RED')
+    if (isRejected) await expect(read(false)).rejects.toThrow('read rules that this deserializer')
+    else expect(await read(false)).toBe('RED')
+  })
+
   it('stops writing when the latest version gains a write rule', async () => {
     const latest = 'GET /subjects/paint-value/versions/latest'
     const { registry, routes, time } = setup({ [latest]: { ...schema, id: 1 } })
     const serializer = new SchemaSerializer(registry, { useLatestVersion: true })
     await serializer.codec(context)
     routes[latest] = { ...schema, id: 2 }
-    routes['GET /schemas/ids/2'] = { ...schema, ruleSet: { domainRules: [mask] } }
+    routes['GET /schemas/ids/2'] = {
+      ...schema,
+      ruleSet: { domainRules: [{ ...mask, mode: 'WRITE' }] },
+    }
     time.nowMs += 60_000
     const write = async () => serializer.serialize('RED', context)
     await vi.waitFor(() => expect(write()).rejects.toThrow('Schema 2 has write rules'), 4000)

@@ -46,6 +46,12 @@ export function cacheKeyOf(locator: SchemaLocator): string {
 export async function fetchSchema(registry: SchemaRegistryClient, locator: SchemaLocator) {
   const { id, subject } = 'guid' in locator ? await registry.locateGuid(locator.guid) : locator
   const schema = await registry.getSchema(id, { subject })
-  const content = [schema.schemaType, schema.schema, schema.references, contextOf(schema.subject)]
+  const content = [
+    schema.schemaType,
+    schema.schema,
+    schema.references,
+    contextOf(schema.subject),
+    schema.ruleSet,
+  ]
   return { id, schema, fingerprint: `${id}:${hash('sha256', JSON.stringify(content), 'base64')}` }
 }

@@ -58,6 +58,7 @@ export const command = clientCommand('consume', recordView)
       .conflicts(['json', 'format']),
   )
   .option('--raw', 'do not decode records that have a schema')
+  .option('--skip-rules', 'decode although the schema has rules, which are not run')
   .addOption(registryOption())
   .addHelpText('after', `\nOffsets:\n${offsetGrammar}\n\nTemplates:\n${templateGrammar}`)
   .addHelpText(

@@ -2,7 +2,12 @@ import { messageOf, printHint, warn } from '@naru/cli-kit'
 import { type ConnectionOptions, givenAddress } from '@naru/cli-kit/client'
 import { type ConsumedRecord, formatPartition } from '@naru/client'
 import { type SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
-import { detectWriterSchema, schemaIdHeaderName, withPrefix } from '@naru/serdes/internal'
+import {
+  detectWriterSchema,
+  ReadRulesError,
+  schemaIdHeaderName,
+  withPrefix,
+} from '@naru/serdes/internal'
 import { endpoints } from '../services/endpoints.ts'
 import { connectRegistry, hasRegistry, registryFailure } from './registry-connection.ts'
 import type { RegistryOptions } from './registry-options.ts'
@@ -48,6 +53,8 @@ export class RecordDecoder {
       return { ...record, [part]: json, headers }
     } catch (error) {
       const operation = `decode the ${part} of ${formatPartition(record)}@${record.offset}`
+      // The raw bytes would show what the rules hide.
+      if (error instanceof ReadRulesError) throw registryFailure(operation, error)
       if (error instanceof SchemaRegistryError && error.errorCode !== schemaNotFound) {
         if (this.#isExplicit) throw registryFailure(operation, error)
         this.#disable()

@@ -3,7 +3,7 @@ import type { Fetch } from '@naru/platform/http'
 import { serviceFlags } from '@naru/runtime/v8-flags'
 import { SchemaRegistryClient, SchemaRegistryError } from '@naru/serdes'
 import { fetchSchema, LoadingCache, type SchemaLocator } from '@naru/serdes/internal'
-import { type Codec, CodecCompiler } from '@naru/serdes/internal/isolated'
+import { type Codec, CodecCompiler, refusingReads } from '@naru/serdes/internal/isolated'
 import { type Caller, HttpError, withCredentials } from '@naru/service-kit'
 import { serviceUnavailable } from '../http/errors.ts'
 
@@ -28,9 +28,10 @@ export class Schemas implements Disposable {
   async codec(caller: Caller, locator: SchemaLocator): Promise<Codec> {
     const registry = this.#registry(caller)
     const { id, schema, fingerprint } = await fetchSchema(registry, locator)
-    return this.#codecs.get(fingerprint, async () =>
+    const codec = await this.#codecs.get(fingerprint, async () =>
       this.#compiler.codec({ id, source: await registry.resolve(schema) }),
     )
+    return refusingReads(codec, registry.readError(id, schema))
   }
 
   /** Encodes JSON with the latest schema of the subject. */

@@ -15,7 +15,7 @@ import {
   type SchemaLocator,
   subjectName,
 } from '@naru/serdes/internal'
-import { type Codec, CodecCompiler } from '@naru/serdes/internal/isolated'
+import { type Codec, CodecCompiler, refusingReads } from '@naru/serdes/internal/isolated'
 import { type Caller, HttpError, type ServiceContext, topicOfSubject } from '@naru/service-kit'
 import { codes, toProxyError } from '../errors.ts'
 
@@ -114,7 +114,8 @@ export class Schemas implements Disposable {
   async #load(locator: SchemaLocator): Promise<Codec> {
     const registry = this.requireRegistry()
     const { id, schema } = await fetchSchema(registry, locator)
-    return this.#compiler.codec({ id, source: await registry.resolve(schema) })
+    const codec = await this.#compiler.codec({ id, source: await registry.resolve(schema) })
+    return refusingReads(codec, registry.readError(id, schema))
   }
 
   async #findVersion(caller: Caller, selector: SchemaSelector) {

@@ -47,7 +47,7 @@ export interface RegistryConverterOptions
 }
 
 type SerdeTarget = Parameters<typeof subjectName>[1]
-type RegisteredCodec = DataCodec & { readonly id: number }
+type RegisteredCodec = DataCodec & { readonly id: number; readonly readError: Error | undefined }
 
 interface Writer {
   readonly source: Schema
@@ -115,7 +115,7 @@ export class RegistryConverter implements Converter {
 
   /**
    * Decodes bytes of any of the three formats, or returns `nullData` for null. Returns a promise
-   * only while it loads the schema. Fails as a `Converter` does.
+   * only while it loads the schema. Fails as a `Converter` does, also if it has read rules.
    *
    * A `__key_schema_id` or `__value_schema_id` header takes the place of the prefix, and the
    * topic's subject selects the schema context of an id.
@@ -131,7 +131,10 @@ export class RegistryConverter implements Converter {
       const { message } = mismatch('magic byte 0 and a schema id', bytes.subarray(0, 5))
       throw new SerializationError(message)
     }
-    const read = (codec: RegisteredCodec) => codec.read(withPrefix(bytes, codec.id, writer.header))
+    const read = (codec: RegisteredCodec) => {
+      if (codec.readError !== undefined) throw codec.readError
+      return codec.read(withPrefix(bytes, codec.id, writer.header))
+    }
     const codec = this.#codecOf(writer)
     return codec instanceof Promise ? codec.then(read) : read(codec)
   }
@@ -169,7 +172,8 @@ export class RegistryConverter implements Converter {
       const { id, schema, fingerprint } = await fetchSchema(this.#registry, locator)
       return this.#byFingerprint.get(fingerprint, async () => {
         const source = await this.#registry.resolve(schema)
-        return { ...(await compileDataCodec(source, { ...this.#options, schemaId: id })), id }
+        const codec = await compileDataCodec(source, { ...this.#options, schemaId: id })
+        return { ...codec, id, readError: this.#registry.readError(id, schema) }
       })
     })
   }

@@ -161,7 +161,7 @@ function fromDefault(type: AvroType, json: unknown): unknown {
   if (typeof json === 'string' && isBinary(type)) return latin1Bytes(json)
   if (!isFloating(type) || Array.isArray(json)) return json
   if (!/^(NaN|-?Infinity|-?\d+(\.\d+)?([eE][+-]?\d+)?)$/.test(String(json))) return json
-  return type.kind === 'float' ? Math.fround(Number(json)) : Number(json)
+  return type.kind === 'float' ? parseFloat32(String(json)) : Number(json)
 }
 
 /** Beyond the specification, accepts a number for a decimal and ISO 8601 text for a time. */

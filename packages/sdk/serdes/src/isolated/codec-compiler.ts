@@ -30,6 +30,11 @@ export interface Codec {
   toJson(data: Buffer, decimals?: DecimalStyle): Promise<string>
 }
 
+/** A codec that only writes if there is an `error`, as for a schema with read rules. */
+export function refusingReads(codec: Codec, error: Error | undefined): Codec {
+  return error === undefined ? codec : { ...codec, toJson: () => Promise.reject(error) }
+}
+
 const inlineLimits: CodecLimits = {
   compileTimeoutMs: 250,
   validateTimeoutMs: 25,

@@ -1,5 +1,6 @@
 import type { MessageField, MessageType, ScalarType } from '@naru/schemas/protobuf'
 import { memoize } from '../memoize.ts'
+import { parseFloat32 } from '../values/float32.ts'
 
 /**
  * The fields that are set. A 64-bit integer is a bigint, an enum value a number, a repeated field
@@ -41,6 +42,6 @@ export function defaultOf({ type, default: declared }: MessageField): unknown {
   if (type === 'string') return declared?.toString() ?? ''
   if (type === 'bytes') return declared ?? Buffer.alloc(0)
   if (type === 'bool') return declared === 1
-  if (type === 'float') return Math.fround(Number(declared ?? 0))
+  if (type === 'float') return parseFloat32(Number(declared ?? 0))
   return isLong(type) ? (declared ?? 0n) : Number(declared ?? 0)
 }

@@ -7,7 +7,7 @@ import { RecordCodec } from '../record-codec.ts'
 import { contextOf, contextOfUrl, defaultContext } from './contexts.ts'
 import { LoadingCache } from './loading-cache.ts'
 import { resolveReferences } from './references.ts'
-import { writeRulesError } from './rules.ts'
+import { readRulesError, writeRulesError } from './rules.ts'
 import { Transport, type TransportOptions } from './transport.ts'
 import type { ContextId, RegistryConfig, RegistryMode, Schema, SubjectVersion } from './types.ts'
 
@@ -18,8 +18,8 @@ export interface SchemaRegistryOptions extends TransportOptions {
   /** Replaces the clock that expires cache entries, for tests. */
   readonly clock?: Clock | undefined
   /**
-   * Writes with a schema although it has write rules, such as validation, masking or encryption,
-   * which are then not applied. By default, such a write fails with `SchemaError`.
+   * Writes and reads with a schema although it has rules, such as validation, masking or
+   * encryption, which are then not applied. By default, that fails with `SchemaError`.
    */
   readonly skipRules?: boolean | undefined
 }
@@ -287,6 +287,11 @@ export class SchemaRegistryClient {
     if (error !== undefined) throw error
   }
 
+  /** @internal The error of reading with the schema, if that would skip one of its rules. */
+  readError(id: number, schema: Schema): SchemaError | undefined {
+    return this.#skipRules ? undefined : readRulesError(id, schema)
+  }
+
   #writeError(id: number, schema: Schema): SchemaError | undefined {
     return this.#skipRules ? undefined : writeRulesError(id, schema)
   }
@@ -297,6 +302,7 @@ export class SchemaRegistryClient {
       id,
       await this.compile(schema, messageName),
       this.#writeError(id, schema),
+      this.readError(id, schema),
     )
   }
 

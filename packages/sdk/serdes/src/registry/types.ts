@@ -16,7 +16,7 @@ export interface Schema {
   readonly references?: readonly SchemaReference[] | undefined
   /** If omitted, a new version inherits the metadata of the previous one. */
   readonly metadata?: SchemaMetadata | undefined
-  /** Inherited like `metadata`. The serdes run no rules, and reject writes that would skip one. */
+  /** Inherited like `metadata`. The serdes run no rules, and refuse to skip one. */
   readonly ruleSet?: RuleSet | undefined
   /** Set by the registry: a hash of the schema in UUID form, which is the same in any registry. */
   readonly guid?: string | undefined
