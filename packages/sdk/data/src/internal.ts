@@ -35,7 +35,7 @@ export { compileTimePattern, type TimePattern } from './time-patterns/patterns.t
 export { type TimeZone, timeZoneOf } from './time-patterns/zones.ts'
 export { displayText } from './values/display.ts'
 export { formatDecimal, formatFloat32, formatFloat64 } from './values/numbers.ts'
-export { civilDateOf, timeCounts } from './values/time.ts'
+export { civilDateOf, hasSubMillis, timeCounts } from './values/time.ts'
 export {
   convertTime,
   countUnitOf,

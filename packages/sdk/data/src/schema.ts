@@ -50,7 +50,7 @@ export interface PrimitiveSchema extends SchemaAttributes {
   readonly type: PrimitiveType
   /**
    * Whether a `time` or `timestamp` can be finer than Connect's milliseconds. Avro then has
-   * microseconds and Protobuf nanoseconds; JSON always has milliseconds.
+   * microseconds and Protobuf nanoseconds; JSON has milliseconds with a fraction.
    */
   readonly subMillis?: boolean | undefined
 }

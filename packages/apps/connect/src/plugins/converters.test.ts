@@ -2,6 +2,7 @@ import type { RawConfig } from '@naru/connect-api'
 import { type Converter, type DataSchema, Decimal, optional } from '@naru/data'
 import { describe, expect, it } from 'vitest'
 import { testPlanner } from '../testing/planner.ts'
+import { isInvalidData } from './invalid-data.ts'
 
 async function converterOf(
   className: string,
@@ -138,5 +139,65 @@ describe('CloudEventsConverter', () => {
     const bytes = await converter.serialize('t', change)
     expect(subjects).toEqual(['t-db.t.Data', 't-db.t.CloudEvents.Envelope'])
     expect(bytes?.includes('http://registry/schemas/ids/1')).toBe(true)
+  })
+})
+
+describe('a converter that reads', () => {
+  const read = async (schema: object, payload: Buffer, options: RawConfig = {}) => {
+    const config = { 'schema.registry.url': 'http://registry', ...options }
+    const converter = await converterOf('AvroConverter', config, async () => Response.json(schema))
+    return converter.deserialize('t', Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]))
+  }
+  const proto = (field: string) => ({
+    schemaType: 'PROTOBUF',
+    schema: `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M { ${field} = 1; }`,
+  })
+
+  it('loses no undeclared property, unless told to', async () => {
+    const properties = { id: { type: 'number' } }
+    const schema = { schemaType: 'JSON', schema: JSON.stringify({ type: 'object', properties }) }
+    const extra = Buffer.from('{"id":1,"note":"a"}')
+    const ignore = { 'undeclared.properties': 'ignore' }
+    await expect(read(schema, extra)).rejects.toThrow('$.note: the schema does not declare')
+    expect((await read(schema, extra, ignore)).value).toEqual({ id: 1 })
+    expect((await read(schema, Buffer.from('{"id":1,"note":null}'))).value).toEqual({ id: 1 })
+    await expect(read(schema, Buffer.from('{"id":9007199254740993}'))).rejects.toThrow('a double')
+    const content = {
+      'schema.content': '{"type":"struct","fields":[{"field":"id","type":"int8"}]}',
+    }
+    const json = await converterOf('JsonConverter', content)
+    expect(() => json.deserialize('t', extra)).toThrow('$.note: the schema does not declare')
+  })
+
+  it('makes no uint64 negative', async () => {
+    const [schema, largest] = [proto('uint64 n'), Buffer.from('0008ffffffffffffffffff01', 'hex')]
+    expect((await read(schema, Buffer.from('000807', 'hex'))).value).toEqual({ n: 7n })
+    await expect(read(schema, largest)).rejects.toThrow('a uint64 below 2^63')
+    const precise = await read(schema, largest, { 'uint64.handling.mode': 'precise' })
+    expect(precise.value).toEqual({ n: new Decimal('18446744073709551615') })
+  })
+
+  it('keeps microseconds, also through JSON', async () => {
+    // One second and 2,000 nanoseconds.
+    const data = await read(
+      proto('google.protobuf.Timestamp at'),
+      Buffer.from('000a05080110d00f', 'hex'),
+    )
+    const json = await converterOf('JsonConverter')
+    const bytes = await json.serialize('t', data)
+    expect(`${bytes}`).toContain('{"at":1000.002}')
+    const { schema, value } = await json.deserialize('t', bytes)
+    expect(`${(value as { at: unknown }).at}`).toBe('1970-01-01T00:00:01.000002Z')
+    expect(() => json.serialize('t', { schema, value })).toThrow('in whole milliseconds')
+  })
+
+  it('fails the task at a read rule, so that no dead letter shows the record', async () => {
+    const ruleSet = { domainRules: [{ name: 'mask', type: 'CEL_FIELD', mode: 'READ' }] }
+    const [schema, payload] = [{ schema: '"int"', ruleSet }, Buffer.of(2)]
+    const error = await read(schema, payload).catch((failure) => failure)
+    expect(error.message).toContain('has read rules')
+    expect(isInvalidData(error)).toBe(false)
+    const skipping = { 'rule.executors._default_.disabled': 'true' }
+    expect((await read(schema, payload, skipping)).value).toBe(1)
   })
 })

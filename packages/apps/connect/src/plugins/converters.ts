@@ -58,6 +58,13 @@ const strategy = {
   ]),
 }
 
+const undeclaredKey = {
+  'undeclared.properties': choice(
+    ['fail', 'ignore'],
+    'Whether a JSON property that its schema lacks makes the record invalid, or is not read.',
+  ),
+} as const
+
 export const registryKeys = {
   'schema.registry.url': { type: 'string', documentation: 'The URLs of the schema registry.' },
   'basic.auth.credentials.source': choice(['user_info', 'url'], 'Where the credentials are.'),
@@ -72,11 +79,16 @@ export const registryKeys = {
   'normalize.schemas': flag(false, 'Whether the registry normalizes schemas.'),
   'rule.executors._default_.disabled': flag(
     false,
-    'Whether to write with a schema that has write rules, without running them. Otherwise such a write fails.',
+    'Whether to write and read with a schema that has rules, without running them. Otherwise that fails.',
   ),
   'scrub.invalid.names': flag(false, 'Whether to rewrite the names that the format forbids.'),
   'replace.null.with.default': flag(false, 'Whether a null stands for the default of a field.'),
   'ignore.default.for.nullables': flag(false, 'Overrides `replace.null.with.default=true`.'),
+  ...undeclaredKey,
+  'uint64.handling.mode': choice(
+    ['long', 'precise'],
+    "Whether Protobuf's `uint64` and `fixed64` are read as an `int64`, for which 2^63 or more is invalid, or as a decimal.",
+  ),
   'key.subject.name.strategy': strategy,
   'value.subject.name.strategy': strategy,
   ...ignoredKeys('Records always refer to a schema.', 'schemas.enable'),
@@ -123,6 +135,9 @@ function registryConverter<const Keys extends ConfigKeys>(
       const registersRows = followMigrations === true && registersValues
       return new data.RegistryConverter(registry, {
         ...mapping(untyped as ConfigOf<Keys>, { registersValues, registersRows }),
+        exactTypes: true,
+        rejectUndeclared: config['undeclared.properties'] === 'fail',
+        uint64AsDecimal: config['uint64.handling.mode'] === 'precise',
         schemaType,
         isKey,
         followMigrations,
@@ -163,6 +178,7 @@ export const converters: readonly WorkerConverter[] = [
         '',
         'With `schemas.enable`, the schema of documents that are read, which then have no envelope (KIP-1054).',
       ),
+      ...undeclaredKey,
       ...ignoredKeys('The cache has a fixed size.', 'schemas.cache.size'),
     },
     create(config) {
@@ -170,6 +186,7 @@ export const converters: readonly WorkerConverter[] = [
         schemasEnable: config['schemas.enable'],
         decimalFormat: config['decimal.format'],
         replaceNullWithDefault: config['replace.null.with.default'],
+        rejectUndeclared: config['undeclared.properties'] === 'fail',
       }
       const content = config['schema.content']
       if (content === '' || !options.schemasEnable) return data.jsonConverter(options)
@@ -297,7 +314,6 @@ export const converters: readonly WorkerConverter[] = [
         enhancedSchemaSupport: config['enhanced.protobuf.schema.support'],
         nullables: config['wrapper.for.nullables'] ? 'wrapper' : keyword,
         nullArrays: registersRows,
-        exactTypes: true,
         unwrapPrimitives: config['wrapper.for.raw.primitives'],
       }
     },

@@ -9,6 +9,7 @@ import {
 } from '@naru/data'
 import {
   formatVariableDecimal,
+  hasSubMillis,
   isVariableDecimal,
   parseFloat32,
   timeCounts,
@@ -63,7 +64,10 @@ export const cast = dataVariants(
   },
 )
 
-/** As in Java, fractions are cut off. A number that Java would wrap or saturate is an error. */
+/**
+ * Only a fraction that becomes a float is rounded. Any other value that Java would cut, round, wrap
+ * or take for false is an error.
+ */
 export function castValue(schema: DataSchema | null, value: Value, target: Target): Value {
   if (isVariableDecimal(schema)) {
     const text = formatVariableDecimal(value)
@@ -76,41 +80,72 @@ export function castValue(schema: DataSchema | null, value: Value, target: Targe
   if (target === 'string') return String(simpleHeaderConverter.serialize('', { schema, value }))
   if (typeof value === 'string') return parseText(value, target)
   const number = numberOf(value)
-  if (target === 'boolean') return Math.abs(Number(number)) >= 1
+  const refusal = (reason: string) =>
+    new DataError(`Cannot cast ${String(number).slice(0, 50)} to ${target}: ${reason}`)
   if (target === 'float32' || target === 'float64') {
-    const float = target === 'float32' ? toFloat32(number) : Number(number)
-    if (Number.isFinite(float) || (typeof number === 'number' && !Number.isFinite(number))) {
-      return float
-    }
-  } else if (Math.abs(Number(number)) <= 2 ** 63) {
-    const integer = target === 'int64' ? truncate(number) : Number(truncate(number))
-    if (hasType[target](integer)) return integer
+    // Without a schema, a number stands for its text in JSON.
+    const isDouble = schema !== null && typeof number === 'number'
+    const float = isDouble && target === 'float32' ? Math.fround(number) : toFloat(number, target)
+    const problem = floatProblem(number, float, schema?.type.startsWith('float') === true)
+    if (problem === undefined) return float
+    throw refusal(problem)
   }
-  throw new DataError(`Cannot cast ${String(number).slice(0, 50)} to ${target}: it is out of range`)
+  if (!(Math.abs(Number(number)) <= 2 ** 63)) throw refusal('it is out of range')
+  if (!isWhole(number)) throw refusal('it has a fraction')
+  const whole = BigInt(number instanceof Decimal ? number.toFixed() : number)
+  if (target === 'boolean') return whole !== 0n
+  const integer = target === 'int64' ? whole : Number(whole)
+  if (hasType[target](integer)) return integer
+  throw refusal('it is out of range')
 }
 
-function numberOf(value: Value): number | bigint | Decimal {
+type Numeric = number | bigint | Decimal
+
+function numberOf(value: Value): Numeric {
   const type = (['date', 'time', 'timestamp'] as const).find((name) => hasType[name](value))
-  if (type !== undefined) return BigInt(timeCounts[type].toCount(value))
-  return typeof value === 'boolean' ? Number(value) : (value as number | bigint | Decimal)
+  if (type === undefined) return typeof value === 'boolean' ? Number(value) : (value as Numeric)
+  if (!hasSubMillis(value)) return BigInt(timeCounts[type].toCount(value))
+  throw new DataError(`Cannot cast ${value} to a number of milliseconds: it has more digits`, {
+    hint: 'Use TimestampConverter with target.type=unix and a unix.precision',
+  })
 }
 
-/** Like Java, rounds a long or a decimal directly, and not through a double. */
-function toFloat32(number: number | bigint | Decimal): number {
-  return typeof number === 'number' ? Math.fround(number) : parseFloat32(number)
+function isWhole(number: Numeric): boolean {
+  if (number instanceof Decimal) return number.isInteger()
+  return typeof number === 'bigint' || Number.isInteger(number)
 }
 
-function truncate(number: number | bigint | Decimal): bigint {
-  if (typeof number === 'bigint') return number
-  return BigInt(number instanceof Decimal ? number.trunc().toFixed() : Math.trunc(number))
+/** Like Java, rounds text, a long or a decimal directly, and not through a double. */
+function toFloat(number: Numeric | string, target: 'float32' | 'float64'): number {
+  return target === 'float32' ? parseFloat32(number) : Number(number)
 }
+
+/** @param isApproximate Whether the number is a float already, whose last digits mean nothing. */
+function floatProblem(number: Numeric, float: number, isApproximate: boolean): string | undefined {
+  if (typeof number === 'number' && (Object.is(number, float) || Number.isNaN(number))) return
+  const exact = new Decimal(`${number}`)
+  if (!Number.isFinite(float) || (float === 0 && !exact.isZero())) return 'it is out of range'
+  const isCount = !isApproximate && exact.isInteger() && exact.abs().lessThan(2 ** 64)
+  return isCount && BigInt(float) !== BigInt(exact.toFixed()) ? 'it would be rounded' : undefined
+}
+
+/** The spellings that PostgreSQL reads, and that databases and CSV files have. */
+const booleans = new Map<string, boolean>([
+  ...['true', 't', 'yes', 'y', 'on', '1'].map((text) => [text, true] as const),
+  ...['false', 'f', 'no', 'n', 'off', '0'].map((text) => [text, false] as const),
+])
 
 function parseText(text: string, target: Exclude<Target, 'string'>): Value {
-  if (target === 'boolean') return text.toLowerCase() === 'true'
-  if (target === 'float32' || target === 'float64') {
-    if (/^[+-]?(NaN|Infinity|(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?)$/.test(text.trim())) {
-      const float = target === 'float32' ? parseFloat32(text) : Number(text)
-      if (Number.isFinite(float) || !/\d/.test(text)) return float
+  const trimmed = text.trim()
+  if (target === 'boolean') {
+    const boolean = booleans.get(trimmed.toLowerCase())
+    if (boolean !== undefined) return boolean
+  } else if (target === 'float32' || target === 'float64') {
+    if (/^[+-]?(NaN|Infinity)$/.test(trimmed)) return Number(trimmed)
+    if (/^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/.test(trimmed)) {
+      const float = toFloat(trimmed, target)
+      if (floatProblem(new Decimal(trimmed), float, /[.eE]/.test(trimmed)) === undefined)
+        return float
     }
   } else if (/^[+-]?\d{1,40}$/.test(text)) {
     const integer = target === 'int64' ? BigInt(text) : Number(BigInt(text))

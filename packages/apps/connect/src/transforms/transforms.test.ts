@@ -94,16 +94,29 @@ describe('transformations of values', () => {
   })
 
   it.each<[Value, string, Value]>([
-    [-128.9, 'int8', -128],
+    [-128, 'int8', -128],
     [2n ** 63n - 1n, 'int64', 2n ** 63n - 1n],
     [Number.NaN, 'float32', Number.NaN],
-    [-1.9, 'int64', -1n],
-    [0.5, 'boolean', false],
     ['TRUE', 'boolean', true],
     [new Temporal.PlainDate(1970, 1, 3), 'int32', 2],
     [Temporal.Instant.fromEpochMilliseconds(0), 'string', '1970-01-01T00:00:00.000Z'],
   ])('casts %s to %s like Java', (value, spec, expected) => {
     expect(stepOf('Cast$Value', { spec })({ schema: null, value })?.value.value).toBe(expected)
+  })
+
+  it('cuts the microseconds of a source only if unix.precision says so', () => {
+    const schema: DataSchema = { type: 'int64', name: 'io.debezium.time.MicroTimestamp' }
+    const convert = (value: bigint, options: RawConfig = {}) => {
+      const config = configOf('TimestampConverter$Value', {
+        'target.type': 'Timestamp',
+        ...options,
+      })
+      const record = { topic: 't', key: nullData, value: { schema, value } }
+      return String(buildTransforms(config, 'source').steps[0]?.apply(record)?.value.value)
+    }
+    expect(convert(1000n)).toBe('1970-01-01T00:00:00.001Z')
+    expect(() => convert(1001n)).toThrow('holds milliseconds')
+    expect(convert(1001n, { 'unix.precision': 'milliseconds' })).toBe('1970-01-01T00:00:00.001Z')
   })
 
   it.each<[Value, string]>([

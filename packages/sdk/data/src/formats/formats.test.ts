@@ -174,7 +174,7 @@ describe('Protobuf', { timeout: 60_000 }, () => {
       choice_0: { a: null, b: 4_000_000_000n },
       color: 'BLUE',
       flags: [{ key: -1n, value: true }],
-      big: -1n,
+      big: 2n ** 63n - 1n,
       span: { seconds: 1n, nanos: 2 },
       n: null,
     }

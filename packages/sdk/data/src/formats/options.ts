@@ -22,11 +22,21 @@ export interface MappingOptions {
    */
   readonly exactTypes?: boolean | undefined
   /**
-   * Reads what Connect's types would lose. A `uint64` does not wrap around, and a JSON number that
+   * Reads what Connect's types would lose. Any `uint64` is a bigint, and a JSON number that
    * a double would round is a bigint or a `Decimal`. Avro aliases and other logical types are in
    * the parameters `naru.aliases` and `naru.logicalType`. Defaults to false.
    */
   readonly lossless?: boolean | undefined
+  /**
+   * Protobuf: whether a `uint64` or `fixed64` is a decimal. By default it is an `int64`, and a
+   * value of 2^63 or more fails.
+   */
+  readonly uint64AsDecimal?: boolean | undefined
+  /**
+   * JSON Schema: whether reading fails at a value of a property that its object does not declare.
+   * By default, as in Confluent's converter, it is not read.
+   */
+  readonly rejectUndeclared?: boolean | undefined
   /** JSON Schema: whether objects allow undeclared properties. Defaults to true. */
   readonly additionalProperties?: boolean | undefined
 }

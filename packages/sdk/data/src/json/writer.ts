@@ -1,10 +1,11 @@
 /** Writes values in the JSON encoding of Kafka's `JsonConverter`. */
-import { type Decimal, stringifyJson, type Value } from '@naru/serdes'
+import { Decimal, stringifyJson, type Value } from '@naru/serdes'
 import { memoize, toArray, toStruct } from '@naru/serdes/internal'
 import type { DataSchema, MapSchema, StructSchema } from '../schema.ts'
 import { formatDecimal, formatFloat32, formatFloat64, toUnscaledBytes } from '../values/numbers.ts'
 import { convertAt, errorAt, reporting } from '../values/paths.ts'
-import { timeCounts } from '../values/time.ts'
+import { exactCount, hasSubMillis } from '../values/time.ts'
+import { temporalNanosOf } from '../values/time-units.ts'
 import { hasType, typeMismatch } from '../values/validate.ts'
 
 /** How decimals and defaults are represented in JSON. */
@@ -13,6 +14,8 @@ export interface JsonOptions {
   readonly decimalFormat?: 'base64' | 'numeric' | undefined
   /** Whether a null stands for the default, even if the schema is optional. Defaults to true. */
   readonly replaceNullWithDefault?: boolean | undefined
+  /** Whether reading fails at a value of a field that its struct lacks. Defaults to false. */
+  readonly rejectUndeclared?: boolean | undefined
 }
 
 type Writer = (value: unknown) => string
@@ -25,7 +28,8 @@ const variantsOf = memoize((_: DataSchema) => new Map<string, Writer>())
 
 /**
  * Returns a cached function that validates a value and writes it as JSON text. Dates are epoch
- * days, and other times milliseconds. The function throws `SerializationError`.
+ * days, and other times milliseconds, with a fraction only if their schema has `subMillis`. The
+ * function throws `SerializationError`.
  */
 export function jsonWriter(
   schema: DataSchema | null,
@@ -80,8 +84,11 @@ function compileContent(schema: DataSchema, options: JsonOptions): (value: never
     case 'date':
     case 'time':
     case 'timestamp': {
-      const { toCount } = timeCounts[schema.type]
-      return (value) => `${toCount(value)}`
+      const toCount = exactCount(schema.type)
+      return (value) =>
+        schema.subMillis && hasSubMillis(value)
+          ? new Decimal(`${temporalNanosOf(value)}e-6`).toFixed()
+          : `${toCount(value)}`
     }
     case 'array':
       return arrayWriter(compile(schema.items, options))

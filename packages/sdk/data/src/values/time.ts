@@ -62,6 +62,21 @@ export function fromMillisOfDay(ms: number): Temporal.PlainTime {
   return new Temporal.PlainTime(count(3_600_000), count(60_000) % 60, count(1000) % 60, ms % 1000)
 }
 
+/** Whether a time or a timestamp has digits that its count of milliseconds lacks. */
+export function hasSubMillis(value: unknown): boolean {
+  if (value instanceof Temporal.Instant) return value.epochNanoseconds % 1_000_000n !== 0n
+  return value instanceof Temporal.PlainTime && value.microsecond + value.nanosecond > 0
+}
+
+/** Like `toCount` of `timeCounts`, but throws a `TypeError` rather than cut digits off. */
+export function exactCount(type: keyof typeof timeCounts): (value: unknown) => number {
+  const { toCount } = timeCounts[type]
+  return (value) => {
+    if (hasSubMillis(value)) throw mismatch(`a ${type} in whole milliseconds`, `${value}`)
+    return toCount(value)
+  }
+}
+
 export interface TimeCount<T> {
   toCount(value: T): number
   fromCount(count: number): T

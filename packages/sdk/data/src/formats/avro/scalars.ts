@@ -10,7 +10,7 @@ import { jsonReader } from '../../json/reader.ts'
 import type { PrimitiveType, SchemaAttributes } from '../../schema.ts'
 import { attributesFrom, logicalTypes, scalarSchema } from '../../schemas.ts'
 import { toUnscaledBytes } from '../../values/numbers.ts'
-import { timeCounts } from '../../values/time.ts'
+import { exactCount } from '../../values/time.ts'
 import { temporalNanosOf } from '../../values/time-units.ts'
 import { type Binding, bind, enumParameters } from '../binding.ts'
 import { avroNames, fieldParametersName } from '../names.ts'
@@ -91,7 +91,7 @@ export const bindScalar = memoize((type: Annotated): Binding => {
     )
   }
   if (schema.type === 'date' || schema.type === 'time' || schema.type === 'timestamp') {
-    return bind(schema, (count) => read(Number(count)), timeCounts[schema.type].toCount)
+    return bind(schema, (count) => read(Number(count)), exactCount(schema.type))
   }
   return { schema }
 })

@@ -5,6 +5,7 @@
 import type { JsonSchema } from '@naru/schemas'
 import { SerializationError, type Value } from '@naru/serdes'
 import { getOwn, isStruct, mismatch, setOwn, toStruct } from '@naru/serdes/internal'
+import { checkDeclared } from '../../json/reader.ts'
 import type { DataSchema } from '../../schema.ts'
 import { SchemaWalk } from '../../schema-walk.ts'
 import { defaultOf } from '../../schemas.ts'
@@ -82,7 +83,7 @@ class JsonSchemaBinder {
     }
     const all = [...inherited, ...this.#ownProperties(json)]
     const properties = [...new Map(all.map((property) => [property.name, property])).values()]
-    const binding = annotated(objectOf(properties), attributesOf(json))
+    const binding = annotated(objectOf(properties, this.#options), attributesOf(json))
     this.#properties.set(binding, properties)
     return binding
   }
@@ -123,10 +124,11 @@ class JsonSchemaBinder {
   }
 }
 
-/** As in Confluent's converter, undeclared properties are not read. */
-function objectOf(properties: readonly Property[]): Binding {
+function objectOf(properties: readonly Property[], { rejectUndeclared }: MappingOptions): Binding {
+  const declared = rejectUndeclared ? new Set(properties.map(({ name }) => name)) : undefined
   const read = (json: Value) => {
     const members = toStruct(json)
+    if (declared !== undefined) checkDeclared(members, declared)
     const struct: Struct = {}
     for (const { name, schema, read: convert } of properties) {
       const item = getOwn(members, name)

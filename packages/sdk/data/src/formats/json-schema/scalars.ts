@@ -3,7 +3,7 @@ import { memoize, shortestFloat32 } from '@naru/serdes/internal'
 import { jsonReader } from '../../json/reader.ts'
 import type { DataSchema, PrimitiveType, SchemaAttributes } from '../../schema.ts'
 import { attributesFrom, logicalTypes, scalarSchema } from '../../schemas.ts'
-import { timeCounts } from '../../values/time.ts'
+import { exactCount } from '../../values/time.ts'
 import { type Binding, bind, enumParameters, jsonText } from '../binding.ts'
 import { jsonSchemaNames } from '../names.ts'
 import type { MappingOptions } from '../options.ts'
@@ -56,6 +56,6 @@ export function bindScalar(
 }
 
 function writerOf({ type }: DataSchema): ((value: never) => number) | undefined {
-  if (type === 'date' || type === 'time' || type === 'timestamp') return timeCounts[type].toCount
+  if (type === 'date' || type === 'time' || type === 'timestamp') return exactCount(type)
   return type === 'float32' ? shortestFloat32 : undefined
 }

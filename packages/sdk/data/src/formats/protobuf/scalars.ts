@@ -5,7 +5,7 @@ import {
   type MessageField,
   type MessageType,
 } from '@naru/schemas/protobuf'
-import { type Decimal, Temporal, type Value } from '@naru/serdes'
+import { Decimal, Temporal, type Value } from '@naru/serdes'
 import { memoize, mismatch, toInt64 } from '@naru/serdes/internal'
 import type { PrimitiveType } from '../../schema.ts'
 import { logicalTypes, scalarSchema } from '../../schemas.ts'
@@ -31,17 +31,25 @@ const scalarTypes: Readonly<Record<string, PrimitiveType>> = {
   bytes: 'bytes',
 }
 
+const uint64Decimal = bind(
+  { type: 'decimal', scale: 0, precision: 20 },
+  (value: bigint) => new Decimal(`${value}`),
+  (value: Value) =>
+    value instanceof Decimal && value.isInteger() ? BigInt(value.toFixed()) : value,
+)
+
+/** Java makes the upper half of the range negative. */
+function toSigned(value: bigint): bigint {
+  if (value < 2n ** 63n) return value
+  throw mismatch('a uint64 below 2^63 (or uint64.handling.mode=precise in a converter)', value)
+}
+
 export function bindScalar(type: string, options: MappingOptions, field?: MessageField): Binding {
   if (type === 'uint32' || type === 'fixed32') return bind({ type: 'int64' }, toInt64, undefined)
   if (type === 'uint64' || type === 'fixed64') {
     const parameters = { [losslessNames.logicalType]: 'uint64' }
     if (options.lossless) return { schema: { type: 'int64', parameters } }
-    // As in Java, the upper half of the range is negative.
-    return bind(
-      { type: 'int64' },
-      (value: bigint) => BigInt.asIntN(64, value),
-      (value) => BigInt.asUintN(64, toInt64(value)),
-    )
+    return options.uint64AsDecimal ? uint64Decimal : bind({ type: 'int64' }, toSigned, undefined)
   }
   if (!type.endsWith('32')) return { schema: { type: scalarTypes[type] ?? 'int64' } }
   const narrowed = field && fieldParameter(field, 'connect.type')
