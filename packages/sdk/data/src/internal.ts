@@ -34,6 +34,7 @@ export { fromEnvelopeSchema, toEnvelopeSchema } from './json/envelope-schema.ts'
 export { compileTimePattern, type TimePattern } from './time-patterns/patterns.ts'
 export { type TimeZone, timeZoneOf } from './time-patterns/zones.ts'
 export { displayText } from './values/display.ts'
+export { type FieldsOf, foldName, HiddenFields } from './values/hidden-fields.ts'
 export { formatDecimal, formatFloat32, formatFloat64 } from './values/numbers.ts'
 export { civilDateOf, hasSubMillis, timeCounts } from './values/time.ts'
 export {

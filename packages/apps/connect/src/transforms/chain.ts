@@ -144,11 +144,17 @@ function contractError(result: unknown, expectation: string): ConnectError {
   return new ConnectError(`${expectation}, got a promise`)
 }
 
+/** The delimiter of `Flatten`, or of an `ExtractNewDocumentState` that flattens. */
+function delimiterOf(config: Readonly<Record<string, unknown>>): string | undefined {
+  const key = config['flatten.struct'] ? 'flatten.struct.delimiter' : 'delimiter'
+  return config[key] as string | undefined
+}
+
 class ChainReader {
   readonly problems: ConfigProblem[] = []
   readonly warnings: ConfigProblem[] = []
   readonly #config: RawConfig
-  readonly #context: PluginContext
+  #context: PluginContext
 
   constructor(config: RawConfig, context: PluginContext) {
     this.#config = config
@@ -194,6 +200,9 @@ class ChainReader {
     try {
       if (config === undefined) return undefined
       const apply = plugin.create(config, this.#context)
+      const delimiter = builtIn.has(plugin) && delimiterOf(config)
+      const { delimiters = [] } = this.#context
+      if (delimiter) this.#context = { ...this.#context, delimiters: [...delimiters, delimiter] }
       return { name: plugin.name, instance: builtIn.has(plugin) ? blamingRecord(apply) : apply }
     } catch (error) {
       this.problems.push(problemOf(error, prefix, `${prefix}type`))

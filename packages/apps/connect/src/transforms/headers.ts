@@ -1,4 +1,6 @@
 import { simpleHeaderConverter } from '@naru/data'
+import { foldName } from '@naru/data/internal'
+import { exposure, visibleKey } from './hiding.ts'
 import { OptionError, transformation, variants } from './plugin.ts'
 import {
   fieldValue,
@@ -12,12 +14,22 @@ import {
 
 export const dropHeaders = transformation(
   'DropHeaders',
-  { headers: { type: 'list', documentation: 'The names of the headers to remove.' } },
-  ({ headers }) =>
-    (record) => ({
-      ...record,
-      headers: record.headers?.filter(({ key }) => !headers.includes(key)),
-    }),
+  {
+    headers: { type: 'list', documentation: 'The names of the headers to remove.' },
+    ...visibleKey,
+  },
+  ({ headers, 'naru.visible.fields': visible }) => {
+    const byFolded = new Map(headers.map((name) => [foldName(name), name]))
+    return (record) => {
+      const kept = record.headers?.filter(({ key }) => !headers.includes(key))
+      for (const { key } of kept ?? []) {
+        const name = byFolded.get(foldName(key))
+        if (name !== undefined && !visible.includes(key))
+          throw exposure("DropHeaders' headers", [name], [key], record.topic)
+      }
+      return { ...record, headers: kept }
+    }
+  },
 )
 
 export const insertHeader = transformation(

@@ -2,6 +2,7 @@ import { DataError } from '@naru/connect-api'
 import { type DataSchema, Decimal, hasType, type Value } from '@naru/data'
 import { timeCounts } from '@naru/data/internal'
 import { castValue, isCastTarget } from './cast.ts'
+import { failingClosed, visibleKey } from './hiding.ts'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants } from './plugin.ts'
 import { editFields, type FieldEdit, nullDefaultKey, perSchema } from './structs.ts'
@@ -19,20 +20,26 @@ export const maskField = dataVariants(
     },
     ...syntaxKey,
     ...nullDefaultKey,
+    ...visibleKey,
   },
-  (config) => {
+  (config, context) => {
     const { replacement } = config
     const mask = (schema: DataSchema | null, value: Value) => {
       const type = schema?.type ?? typeOf(value)
       return replacement === '' ? zeroOf(type, value) : parseReplacement(type, replacement)
     }
-    const edits = config.fields.map(
-      (name): FieldEdit => [
-        parsePath(config, 'fields', name),
+    const paths = config.fields.map((name) => parsePath(config, 'fields', name))
+    const edits = paths.map(
+      (path): FieldEdit => [
+        path,
         (schema) => ({ schema, convert: (value) => mask(schema, value) }),
       ],
     )
-    return perSchema(config, (schema) => editFields(schema, edits))
+    return failingClosed(
+      { subject: "MaskField's fields", paths, visible: config['naru.visible.fields'] },
+      context,
+      perSchema(config, (schema) => editFields(schema, edits)),
+    )
   },
 )
 

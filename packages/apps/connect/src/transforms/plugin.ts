@@ -4,18 +4,18 @@ import {
   type ConfigOf,
   type ConnectRecord,
   OptionError,
-  type TransformContext as PluginContext,
   type PluginDefinition,
   type Transform,
+  type TransformContext,
 } from '@naru/connect-api'
 import type { SchemaAndValue } from '@naru/data'
 
-export {
-  OptionError,
-  type Predicate,
-  type Transform,
-  type TransformContext as PluginContext,
-} from '@naru/connect-api'
+export { OptionError, type Predicate, type Transform } from '@naru/connect-api'
+
+export interface PluginContext extends TransformContext {
+  /** What the earlier steps of the chain join the names of flattened fields with. */
+  readonly delimiters?: readonly string[]
+}
 
 export type Plugin<T, Keys extends ConfigKeys = ConfigKeys> = PluginDefinition<
   T,

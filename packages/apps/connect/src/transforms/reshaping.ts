@@ -2,6 +2,7 @@
 import { type ConnectRecord, DataError } from '@naru/connect-api'
 import { type DataSchema, type Field, isStruct, optional, Temporal, type Value } from '@naru/data'
 import { memoize, setOwn } from '@naru/data/internal'
+import { exposure, failingClosed, visibleKey } from './hiding.ts'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError, transformation } from './plugin.ts'
 import {
@@ -89,13 +90,19 @@ export const replaceField = dataVariants(
       documentation: 'Fields to rename, as `old:new`.',
     },
     ...nullDefaultKey,
+    ...visibleKey,
   },
-  (config) => {
-    const { include, exclude } = config
+  (config, context) => {
+    const { include, exclude, 'naru.visible.fields': visible } = config
     const renames = new Map(config.renames.map((pair) => pair.split(':') as [string, string]))
     const isKept = (name: string) =>
       !exclude.includes(name) && (include.length === 0 || include.includes(name))
-    return perSchema(config, (schema) => ({
+    const subject = "ReplaceField's exclude"
+    // `exclude` takes the names before `renames`. A new name only frees the place of an old one.
+    const misnamed = [...renames].filter(
+      ([from, to]) => isKept(from) && exclude.includes(to) && !visible.includes(from),
+    )
+    const replace = perSchema(config, (schema) => ({
       schema: withFields(schema, (fields) =>
         fields
           .filter(({ name }) => isKept(name))
@@ -109,6 +116,20 @@ export const replaceField = dataVariants(
         return struct
       },
     }))
+    const paths = exclude.map((name) => [name])
+    const removes = include.length === 0 ? undefined : (name: string) => !isKept(name)
+    const hide = failingClosed({ subject, paths, visible, removes }, context, replace)
+    return (data, record) => {
+      for (const [from, to] of misnamed) {
+        if (
+          isStruct(data.value) &&
+          Object.hasOwn(data.value, from) &&
+          !Object.hasOwn(data.value, to)
+        )
+          throw exposure(subject, [to], [from], record.topic)
+      }
+      return hide(data, record)
+    }
   },
 )
 

@@ -9,7 +9,11 @@ import { getOwn } from '@naru/data/internal'
 import { compilePattern, type Pattern } from '@naru/patterns'
 
 /** Returns the selected values, or undefined if the path leads through a missing or null value. */
-export type JsonPath = (root: Value) => readonly Value[] | undefined
+export interface JsonPath {
+  (root: Value): readonly Value[] | undefined
+  /** The fields that it reads or tests, except those behind a wildcard. Arrays add no name. */
+  readonly fields: readonly (readonly string[])[]
+}
 
 type Operand = (current: Value, root: Value) => Value | undefined
 type Condition = (current: Value, root: Value) => boolean
@@ -17,6 +21,8 @@ type Condition = (current: Value, root: Value) => boolean
 interface Step {
   /** Whether the step selects at most one value. */
   readonly isDefinite: boolean
+  /** The names that it adds to a path. Undefined for a wildcard. */
+  readonly names?: readonly string[]
   select(value: Value, root: Value): readonly Value[]
 }
 
@@ -28,8 +34,9 @@ export function compileJsonPath(text: string): JsonPath {
   if (text.length > maxPathLength) {
     throw new SyntaxError(`a path must have at most ${maxPathLength} characters`)
   }
-  const steps = new Parser(text).path()
-  return (root) => {
+  const parser = new Parser(text)
+  const steps = parser.path()
+  const select = (root: Value) => {
     let values: readonly Value[] = [root]
     let isDefinite = true
     for (const step of steps) {
@@ -39,6 +46,7 @@ export function compileJsonPath(text: string): JsonPath {
     }
     return values
   }
+  return Object.assign(select, { fields: parser.fields })
 }
 
 const isNumber = (value: unknown): value is number | bigint | Decimal =>
@@ -81,6 +89,7 @@ const escapes: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r
 function child(key: string | number): Step {
   return {
     isDefinite: true,
+    names: typeof key === 'string' ? [key] : [],
     select(value) {
       const found =
         typeof key === 'number'
@@ -105,13 +114,17 @@ const wildcard: Step = {
 function filter(condition: Condition): Step {
   return {
     isDefinite: false,
+    names: [],
     select: (value, root) =>
       (Array.isArray(value) ? value : [value]).filter((item) => condition(item, root)),
   }
 }
 
 class Parser {
+  readonly fields: string[][] = []
   readonly #text: string
+  /** The steps that lead to `@`. */
+  #current: readonly Step[] = []
   #position = 0
   #depth = 0
 
@@ -123,7 +136,13 @@ class Parser {
     this.#expect(/\$/y, '$')
     const steps = this.#steps(true)
     this.#expect(/$/y, 'a field, an index, a filter or the end')
+    this.#noteField(steps)
     return steps
+  }
+
+  #noteField(steps: readonly Step[]): void {
+    const names = steps.flatMap((step) => step.names ?? [])
+    if (names.length > 0 && steps.every((step) => step.names !== undefined)) this.fields.push(names)
   }
 
   /** The operands of a condition are definite, which keeps its cost linear in the record. */
@@ -134,6 +153,7 @@ class Parser {
       if (name !== undefined) steps.push(child(name))
       else if (allowsMany && this.#accept(/\.\*|\.?\[\s*\*\s*\]/y)) steps.push(wildcard)
       else if (allowsMany && this.#accept(/\.?\[\s*\?\s*\(/y)) {
+        this.#current = [...steps]
         steps.push(filter(this.#or()))
         this.#expect(/\)\s*\]/y, 'an operator or )]')
       } else if (this.#accept(/\.?\[/y)) {
@@ -193,6 +213,7 @@ class Parser {
       return () => constant
     }
     const steps = this.#steps(false)
+    this.#noteField(start === '@' ? [...this.#current, ...steps] : steps)
     return (current, root) =>
       steps.reduce<Value | undefined>(
         (value, step) => (value === undefined ? value : step.select(value, root)[0]),

@@ -1,9 +1,10 @@
 /** Confluent's transformations. */
 import { gunzipSync } from 'node:zlib'
-import { type ConnectRecord, DataError } from '@naru/connect-api'
+import { ConnectError, type ConnectRecord, DataError } from '@naru/connect-api'
 import { isStruct, nullData, optional, type SchemaAndValue, type Value } from '@naru/data'
-import { compileTimePattern, displayText, memoize } from '@naru/data/internal'
+import { compileTimePattern, displayText, HiddenFields, memoize } from '@naru/data/internal'
 import { choice } from '../../config/connector-keys.ts'
+import { exposure, visibleKey } from '../hiding.ts'
 import { dataVariants, OptionError, parseOption, transformation, variants } from '../plugin.ts'
 import { flatten, replaceField } from '../reshaping.ts'
 import { timestampTopics, topicFormatKey } from '../routing.ts'
@@ -27,21 +28,32 @@ const filter = variants(
       ['fail', 'include', 'exclude'],
       'What to do if the path before the filter leads to no value.',
     ),
+    ...visibleKey,
   },
-  (config, _, part) => {
+  (config, { delimiters }, part) => {
     const condition = config['filter.condition']
     const select = parseOption('filter.condition', () => compileJsonPath(condition))
     const onMissing = config['missing.or.null.behavior']
+    const visible = config['naru.visible.fields']
+    const tested = new HiddenFields(select.fields, { visible, delimiters, entersArrays: true })
+    /** A record must not pass merely because the condition looked for its field elsewhere. */
+    const pass = (record: ConnectRecord): ConnectRecord => {
+      for (const path of select.fields) {
+        const field = tested.exposedBy(path, record[part].value)
+        if (field !== undefined) throw exposure("Filter's condition", path, field, record.topic)
+      }
+      return record
+    }
     return (record) => {
       const { value } = record[part]
       if (value === null) return record
       // Text from the wrong converter would match nothing, and so lose every record.
       const matches = select(Array.isArray(value) ? value : requireStruct(value))
       if (matches !== undefined) {
-        return matches.length > 0 === (config['filter.type'] === 'include') ? record : null
+        return matches.length > 0 === (config['filter.type'] === 'include') ? pass(record) : null
       }
       if (onMissing === 'fail') throw new DataError(`The ${part} has no field for ${condition}`)
-      return onMissing === 'include' ? record : null
+      return onMissing === 'include' ? pass(record) : null
     }
   },
 )
@@ -163,7 +175,8 @@ const drop = dataVariants(
     ({ schema }) => {
       if (schema === null || behavior === 'nullify') return nullData
       if (behavior === 'validate' && !schema.optional) {
-        throw new DataError('The schema must be optional')
+        // A `DataError` could copy the record to the dead-letter topic.
+        throw new ConnectError('Drop with schema.behavior=validate requires an optional schema')
       }
       return { schema: behavior === 'force_optional' ? optionalOf(schema) : schema, value: null }
     },

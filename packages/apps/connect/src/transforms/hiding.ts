@@ -1,0 +1,131 @@
+/**
+ * Makes the transformations that hide fields fail closed. Their errors are no `DataError`, because
+ * `errors.tolerance=all` would copy the original record to the dead-letter topic, or skip every
+ * record. They name fields, and never quote values.
+ */
+import { ConnectError, type ConnectRecord } from '@naru/connect-api'
+import { type DataSchema, isStruct, type SchemaAndValue, type Value } from '@naru/data'
+import { getOwn, HiddenFields } from '@naru/data/internal'
+import type { DataTransform, PluginContext } from './plugin.ts'
+import type { Path } from './structs.ts'
+
+export const visibleKey = {
+  'naru.visible.fields': {
+    type: 'list',
+    default: '',
+    documentation:
+      'Fields that [resemble a hidden one](#hiding-fields) but may stay visible, such as `address.name`.',
+  },
+} as const
+
+export interface HidingRule {
+  /** The class and its key, for messages. */
+  readonly subject: string
+  readonly paths: readonly Path[]
+  readonly visible: readonly string[]
+  /** Whether the transformation removes a top-level field for another reason. */
+  readonly removes?: ((name: string) => boolean) | undefined
+}
+
+const nameOf = (path: Path): string => path.join('.')
+
+export function exposure(subject: string, path: Path, field: Path, topic: string): ConnectError {
+  const [wanted, found] = [nameOf(path), nameOf(field).slice(0, 200)]
+  return new ConnectError(
+    `${subject} has ${wanted}, which would leave the field ${found} of topic ${topic} visible`,
+    {
+      hint: `Name the field exactly. A nested one needs field.syntax.version=V2 where the class has it, or an earlier Flatten, ExtractNewRecordState or ExtractNewDocumentState. If it may stay visible, add ${found} to naru.visible.fields`,
+    },
+  )
+}
+
+/** Runs `hide` only on data in which it misses none of the rule's fields. */
+export function failingClosed(
+  { subject, paths, visible, removes }: HidingRule,
+  { delimiters }: PluginContext,
+  hide: DataTransform,
+): DataTransform {
+  if (paths.length === 0) return hide
+  const hidden = new HiddenFields(paths, { visible, delimiters })
+  const twins = paths.flatMap((path) => {
+    const twin = twinOf(path)
+    const isOpen = twin && !hidden.accountsFor(twin) && !removes?.(twin[0] as string)
+    return isOpen ? { path, twin } : []
+  })
+  const checkRenames = renameCheck(subject, paths)
+  return (data, record) => {
+    const { value } = data
+    if (value === null) return data
+    const kept = removes === undefined ? value : withoutFields(value, removes)
+    for (const path of paths) {
+      const field = hidden.exposedBy(path, kept)
+      if (field !== undefined) throw exposure(subject, path, field, record.topic)
+    }
+    for (const { path, twin } of twins) {
+      if (has(value, ['op']) && has(value, twin)) throw exposure(subject, path, twin, record.topic)
+    }
+    checkRenames(data, record)
+    try {
+      return hide(data, record)
+    } catch (error) {
+      const path = paths.find((each) => has(value, each))
+      if (path === undefined) throw error
+      const reason = (error as Error).message
+      throw new ConnectError(`${subject} cannot hide ${nameOf(path)} in ${record.topic}: ${reason}`)
+    }
+  }
+}
+
+function withoutFields(value: Value, removes: (name: string) => boolean): Value {
+  if (!isStruct(value)) return value
+  const fields = Object.entries(value).map(([name, item]) => [name, removes(name) ? null : item])
+  return Object.fromEntries(fields)
+}
+
+/** A change event has each column twice. Returns the other one, also of a flattened event. */
+function twinOf([first = '', ...rest]: Path): Path | undefined {
+  const image = rest.length > 0 ? /^(before|after)$/ : /^(before|after)(?=[._])/
+  const twin = first.replace(image, (name) => (name === 'after' ? 'before' : 'after'))
+  return twin === first ? undefined : [twin, ...rest]
+}
+
+function has(value: unknown, path: Path): boolean {
+  const childOf = (parent: unknown, name: string) =>
+    isStruct(parent) ? getOwn(parent, name) : null
+  return (path.reduce(childOf, value) ?? null) !== null
+}
+
+/**
+ * Returns a check that fails if the schema of a captured table loses a hidden column and gains
+ * another, as after `RENAME COLUMN`. It knows only the schemas that this task has seen.
+ */
+function renameCheck(subject: string, paths: readonly Path[]) {
+  const schemas = new Map<string, DataSchema>()
+  return ({ schema }: SchemaAndValue, { topic }: ConnectRecord): void => {
+    const previous = schemas.get(topic)
+    if (schema === previous || !schema?.name || !/\.(Envelope|Value|Key)$/.test(schema.name)) return
+    for (const path of previous?.name === schema.name ? paths : []) {
+      const [before, now] = [siblingsOf(previous, path), siblingsOf(schema, path)]
+      const name = path.at(-1) as string
+      if (!before.has(name) || now.has(name)) continue
+      const isHidden = (added: string) =>
+        paths.some((each) => nameOf(each) === nameOf(path.with(-1, added)))
+      const added = [...now.difference(before)].filter((each) => !isHidden(each))
+      if (added.length === 0) continue
+      throw new ConnectError(
+        `${subject} has ${nameOf(path)}, which topic ${topic} has lost while it gained ${added.join(', ')}`,
+        { hint: 'If the column was renamed, add its new name before you restart the task' },
+      )
+    }
+    schemas.set(topic, schema)
+  }
+}
+
+function siblingsOf(schema: DataSchema | undefined, path: Path): Set<string> {
+  const fieldsOf = (parent: DataSchema | undefined) =>
+    parent?.type === 'struct' ? parent.fields : []
+  const parent = path
+    .slice(0, -1)
+    .reduce((outer, step) => fieldsOf(outer).find(({ name }) => name === step)?.schema, schema)
+  return new Set(fieldsOf(parent).map(({ name }) => name))
+}
