@@ -1,5 +1,6 @@
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { request } from 'node:http'
+import { connect } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { isNaru } from '@naru/service-kit'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
@@ -172,6 +173,35 @@ describeOnNaruAndKafka((broker) => {
     const successor = await assigned()
     expect(valuesOf(await successor.read(1, 'max_bytes=1'))).toEqual(['b'])
     await successor.call('DELETE')
+    expect(await committed()).toBe(2n)
+  })
+
+  it('repeats the records of a response whose connection was reset, once', async () => {
+    await produce(0, 'a', 'b', 'c')
+    const consumer = await assigned()
+    const { hostname, host, port, pathname } = new URL(consumer.url)
+    const loseResponse = async () => {
+      const socket = connect(Number(port), hostname)
+      socket.write(
+        `GET ${pathname}/records?max_bytes=1&timeout=20000 HTTP/1.1\r\nHost: ${host}\r\n\r\n`,
+      )
+      let text = ''
+      for await (const [chunk] of on(socket, 'data')) {
+        text += chunk
+        if (text.endsWith('\r\n0\r\n\r\n')) break
+      }
+      await once(socket.resetAndDestroy(), 'close')
+      // The proxy learns of the reset before it responds to a later request.
+      await consumer.call('GET /assignments')
+      return /"value":"(.)"/.exec(text)?.[1]
+    }
+    expect(await loseResponse()).toBe('a')
+    await consumer.call('POST /offsets')
+    expect(await committed()).toBe(0n)
+    expect(valuesOf(await consumer.read(1, 'max_bytes=1'))).toEqual(['a'])
+    const next = [await loseResponse(), await loseResponse(), await loseResponse()]
+    expect(next).toEqual(['b', 'b', 'c'])
+    await consumer.call('DELETE')
     expect(await committed()).toBe(2n)
   })
 

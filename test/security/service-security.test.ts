@@ -349,6 +349,11 @@ describe('the REST proxy', () => {
     const value = { type: 'AVRO', schema: '"string"', data: 'order' }
     expect(await produce('bob', value)).toMatchObject({ status: 403 })
     expect((await produce('alice', value)).body.successes).toHaveLength(1)
+    const binary = { ...basicAuth('bob'), 'content-type': 'application/vnd.kafka.binary.v2+json' }
+    expect(await call('rest', binary, 'POST /topics/orders', { records: [{}] })).toMatchObject({
+      status: 403,
+      body: { offsets: [{ error_code: 40301 }] },
+    })
     expect((await call('rest', 'alice', 'GET /topics')).body).toEqual(['orders'])
 
     const instance = '/consumers/readers/instances/one'

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import {
   type CommittedOffset,
   formatPartition,
@@ -11,6 +12,7 @@ import { HttpError } from '@naru/service-kit'
 import type { CallerContext } from '../context.ts'
 import { codes } from '../errors.ts'
 import { requirePartitions } from '../topics.ts'
+import { Deliveries, type Delivery } from './deliveries.ts'
 import { type ReaderOptions, type ReadLimits, RecordReader } from './record-reader.ts'
 import { Subscription } from './subscription.ts'
 
@@ -27,6 +29,7 @@ export class ConsumerInstance {
   readonly #reader: RecordReader
   /** Looks up and commits offsets. It never fetches. */
   readonly #offsets: PartitionConsumer
+  readonly #deliveries = new Deliveries()
   #subscription: Subscription | undefined
   #autoCommitted = ''
 
@@ -95,12 +98,19 @@ export class ConsumerInstance {
       throw new HttpError(codes.illegalState, 'The consumer has no subscription or assignment')
     this.#subscription?.throwIfFailed()
     await this.autoCommit()
+    this.#deliveries.acknowledge()
     return this.#reader.read(limits)
+  }
+
+  /** Call after a `read` with records. They are read again if `socket` fails to deliver them. */
+  deliver(socket: Socket): Delivery {
+    return this.#deliveries.start(socket, this.#reader.undoOfRead())
   }
 
   /** By default, commits all records that were returned. */
   async commit(offsets: readonly OffsetToCommit[] = this.#reader.positions): Promise<void> {
     if (offsets.length === 0) return
+    this.#deliveries.acknowledge()
     // The coordinator does not check that a member owns the partitions that it commits, so a former
     // owner could overwrite the progress of the new one.
     if (this.#subscription !== undefined) this.#requireAssigned(offsets)
@@ -118,7 +128,7 @@ export class ConsumerInstance {
   async autoCommit(): Promise<void> {
     const { autoCommit, groupId } = this.options
     const state = this.#reader.positions.map((at) => `${formatPartition(at)}@${at.offset}`).join()
-    if (!autoCommit || state === this.#autoCommitted) return
+    if (!autoCommit || state === this.#autoCommitted || this.#deliveries.isSending) return
     try {
       await this.commit()
       this.#autoCommitted = state
@@ -131,6 +141,7 @@ export class ConsumerInstance {
   /** Commits nothing. */
   async close(): Promise<void> {
     using _ = this.#lease
+    this.#deliveries.acknowledge()
     await this.#subscription?.close()
     this.#reader[Symbol.dispose]()
     await this.#offsets.close()

@@ -66,9 +66,13 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   readonly #context: CallerContext
   readonly #options: ReaderOptions
   readonly #positions = new Map<string, ReadPosition>()
+  /** By partition, the number of its latest seek. */
+  readonly #seeks = new Map<string, number>()
   readonly #unwatch: () => void
   #ahead: ReadAhead | undefined
   #isReading = false
+  #seekCount = 0
+  #beforeRead = { positions: [] as ReadPosition[], seekCount: 0 }
 
   constructor(context: CallerContext, options: ReaderOptions) {
     if (schemaTypes[options.format] !== undefined) context.schemas.requireRegistry()
@@ -88,13 +92,31 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
   /** Adds partitions, or moves their positions. May be called during a `read`. */
   seek(positions: readonly ReadPosition[]): void {
     this.#advance(positions)
+    for (const position of positions) this.#seeks.set(formatPartition(position), ++this.#seekCount)
     this.#dropReadAhead()
+  }
+
+  /** Returns a function that undoes the latest read, except in partitions that were moved since. */
+  undoOfRead(): () => void {
+    const { positions, seekCount } = this.#beforeRead
+    return () => {
+      const earlier = positions.filter((position) => {
+        const name = formatPartition(position)
+        const { offset } = this.#positions.get(name) ?? position
+        return position.offset < offset && (this.#seeks.get(name) ?? 0) <= seekCount
+      })
+      this.#advance(earlier)
+      this.#dropReadAhead()
+    }
   }
 
   /** Returns the last positions in the partitions. */
   remove(partitions: readonly TopicPartition[] = this.positions): ReadPosition[] {
     const removed = partitions.flatMap((entry) => this.#positions.get(formatPartition(entry)) ?? [])
-    for (const position of removed) this.#positions.delete(formatPartition(position))
+    for (const name of removed.map(formatPartition)) {
+      this.#positions.delete(name)
+      this.#seeks.delete(name)
+    }
     this.#dropReadAhead()
     return removed
   }
@@ -192,6 +214,7 @@ export class RecordReader implements MemoryHolder<MemoryKind>, Disposable {
     if (failure !== undefined) this.#dropReadAhead()
     // The records before a failure are returned first. The next call encounters it again.
     if (failure !== undefined && records.length === 0) throw failure
+    this.#beforeRead = { positions: this.positions, seekCount: this.#seekCount }
     this.#advance(passed)
     for (const gap of gaps) this.report(gap)
     this.transferredBytes += rendered.bytes

@@ -162,7 +162,7 @@ function addRecordsRoute(context: ProxyContext, instances: ConsumerInstances): v
         `timeout must be <= ${maxTimeoutMs} (80% of idle.timeout.ms), got ${timeout}`,
       )
     using response = new MeteredResponse(context, reply)
-    const text = await instances.use(request, async (consumer, deleted) => {
+    const { text, delivery } = await instances.use(request, async (consumer, deleted) => {
       const { format, requestTimeoutMs } = consumer.options
       const accepted = formatsIn(request.headers.accept)
       if (accepted.length > 0 && !accepted.includes(format))
@@ -176,8 +176,10 @@ function addRecordsRoute(context: ProxyContext, instances: ConsumerInstances): v
         if (!notices.isEmpty && !response.signal.aborted)
           reply.raw.setHeader(header, notices.take())
       response.begin(mediaTypeOf(format))
-      return `[${records}]`
+      const { socket } = request.raw
+      return { text: `[${records}]`, delivery: records.length > 0 && consumer.deliver(socket) }
     })
+    using _ = delivery || undefined
     await response.write(text)
   })
 }

@@ -1,5 +1,5 @@
 import { NaruError } from '@naru/client'
-import { HttpError, type HttpRequest, type Static, Type } from '@naru/service-kit'
+import { HttpError, type HttpReply, type HttpRequest, type Static, Type } from '@naru/service-kit'
 import type { CallerContext, ProxyContext } from '../context.ts'
 import { codes, toProxyError } from '../errors.ts'
 import { encode, encodeWithSchema, type Format, schemaTypes } from '../formats.ts'
@@ -70,18 +70,24 @@ interface ProduceRequest extends Pick<HttpRequest, 'headers' | 'caller'> {
 export function addProduceRoutes(context: ProxyContext, writers: RecordWriters): void {
   const { app } = context
   const config = acts('write', 'topic', 'topic')
-  app.post('/topics/:topic', { config, schema: { ...schema, params: topicParams } }, (request) =>
-    produce(writers.of(request), request),
+  app.post(
+    '/topics/:topic',
+    { config, schema: { ...schema, params: topicParams } },
+    (request, reply) => produce(writers.of(request), request, reply),
   )
   app.post(
     '/topics/:topic/partitions/:partition',
     { config, schema: { ...schema, params: partitionParams } },
-    (request) => produce(writers.of(request), request),
+    (request, reply) => produce(writers.of(request), request, reply),
   )
 }
 
 /** Writes nothing unless every record can be encoded. */
-async function produce(writer: RecordWriter, request: ProduceRequest) {
+async function produce(
+  writer: RecordWriter,
+  request: ProduceRequest,
+  reply: Pick<HttpReply, 'code'>,
+) {
   const { context } = writer
   const {
     params: { topic, partition },
@@ -114,8 +120,11 @@ async function produce(writer: RecordWriter, request: ProduceRequest) {
   }
   const keyed = keyedRequestOf(request, topic, [format, partition, body])
   const results = await Promise.allSettled(await writer.submit(topic, records, keyed))
+  const offsets = results.map(statusOf)
+  // Confluent's proxy responds with 200 to any other failure of records, even of all.
+  if (offsets.some((status) => status.error_code === codes.unauthorized)) void reply.code(403)
   return {
-    offsets: results.map(statusOf),
+    offsets,
     key_schema_id: keyCodec?.id ?? null,
     value_schema_id: valueCodec?.id ?? null,
   }
