@@ -223,6 +223,69 @@ describe('MongoDB source', () => {
     expect(error.hint).toContain('reset its offsets')
   })
 
+  it('reports that a restored server lacks the last change, but continues after an election', async () => {
+    const partition = { ns: 'restored.' }
+    await using source = new SourceDriver(mongoSource, sourceConfig('restored'))
+    await source.next()
+    await collectionIn('restored').insertMany(documents({ _id: 1 }))
+    await source.read(1)
+    await client.db('admin').command({ replSetStepDown: 1, force: true })
+    await collectionIn('restored').insertMany(documents({ _id: 2 }))
+    expect((await source.read(1)).map(({ key }) => key.value)).toEqual(['{"_id":2}'])
+    await collectionIn('unrelated').insertMany(documents({ _id: 1 }))
+    await source.next()
+    await source.commit()
+    await source.stop()
+    await collectionIn('restored').insertMany(documents({ _id: 3 }))
+    expect((await source.read(1)).map(({ key }) => key.value)).toEqual(['{"_id":3}'])
+
+    await using replaced = await startMongoDb()
+    const config = sourceConfig('restored', { 'connection.uri': replaced.uri })
+    await using resumed = new SourceDriver(mongoSource, config)
+    resumed.setOffset(partition, source.offset(partition) ?? null)
+    await expect(resumed.next()).rejects.toThrow('MongoDB was restored or replaced')
+  })
+
+  it('copies the documents that a changed pipeline admits, and only those', async () => {
+    await collectionIn('widened').insertMany(documents({ _id: 1 }, { _id: 2 }, { _id: 3 }))
+    const below = (id: number) =>
+      new SourceDriver(
+        mongoSource,
+        sourceConfig('widened', {
+          ...copy,
+          pipeline: `[{"$match": {"fullDocument._id": {"$lt": ${id}}}}]`,
+        }),
+      )
+    const keysOf = async (source: ReturnType<typeof below>, count: number) =>
+      (await source.read(count)).map(({ key }) => JSON.parse(key.value as string)._id)
+    await using first = below(2)
+    expect(await keysOf(first, 1)).toEqual([1])
+    await first.next()
+    await first.commit()
+    await first.stop()
+    await using source = below(3)
+    for (const partition of [{ ns: 'widened.' }, { pipeline: 'widened.' }])
+      source.setOffset(partition, first.offset(partition) ?? null)
+    expect(await keysOf(source, 1)).toEqual([2])
+    await collectionIn('widened').insertMany(documents({ _id: 0 }))
+    expect(await keysOf(source, 1)).toEqual([0])
+    await source.commit()
+    await source.stop()
+    await collectionIn('widened').insertMany(documents({ _id: -1 }))
+    expect(await keysOf(source, 1)).toEqual([-1])
+  })
+
+  it('does not publish an update of a field that its pipeline removes', async () => {
+    const pipeline = '[{"$project": {"fullDocument": {"ssn": 0}}}]'
+    const config = sourceConfig('unset', { pipeline })
+    await using source = new SourceDriver(mongoSource, config, { tolerance: 'all' })
+    await source.next()
+    await collectionIn('unset').insertMany(documents({ _id: 1, ssn: 'a' }))
+    expect((await source.read(1)).map(parse)).toMatchObject([{ fullDocument: { _id: 1 } }])
+    await collectionIn('unset').updateMany({}, { $set: { ssn: 'b' } })
+    await expect(source.read(1)).rejects.toThrow('updateDescription.updatedFields.ssn')
+  })
+
   it('fails for wrong credentials, and retries an unreachable server', async () => {
     const failureWith = async (uri: string) => {
       await using source = new SourceDriver(mongoSource, { 'connection.uri': uri })
@@ -345,6 +408,20 @@ describe("MongoDB source with Debezium's events", () => {
     await source.stop()
     await collectionIn('added', 'later').insertMany(documents({ _id: 2 }))
     expect(await read(1)).toEqual(['c p.added.later'])
+  })
+
+  it('stops when a collection with an excluded field is renamed, also after a restart', async () => {
+    await collectionIn('moved').insertMany(documents({ _id: 1, ssn: 'a' }))
+    const config = {
+      'collection.include.list': 'moved\\..*',
+      'field.exclude.list': 'moved.items.ssn',
+    }
+    await using source = sourceOf('moved', config, { tolerance: 'all' })
+    expect((await source.read(1)).map(eventOf)).toMatchObject([{ after: '{"_id": 1}' }])
+    await collectionIn('moved').rename('people')
+    await expect(source.read(1)).rejects.toThrow('the field ssn of moved.people visible')
+    await using fresh = sourceOf('moved', config)
+    await expect(fresh.read(1)).rejects.toThrow('the field ssn of moved.people visible')
   })
 
   it('has partial updates that the sink applies, and rejects an ambiguous path', async () => {

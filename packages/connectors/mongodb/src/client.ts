@@ -119,9 +119,9 @@ const transientCodes = new Set([
 /** The code of `ChangeStreamHistoryLost`. */
 export const historyLost = 286
 
-const historyHint =
-  'Changes were lost. Stop the connector, reset its offsets, and resume it with a copy of the ' +
-  'existing documents. A larger oplog tolerates a longer outage'
+export const historyHint =
+  'The topics no longer match the database. Stop the connector, delete its topics and the copies ' +
+  'of them, reset its offsets, and resume it with a copy of the existing documents'
 
 const explanations = new Map<number, readonly [summary: string, hint: string]>([
   [
@@ -138,7 +138,13 @@ const explanations = new Map<number, readonly [summary: string, hint: string]>([
       'Grant the role read to a source, or readWrite to a sink',
     ],
   ],
-  [historyLost, ["The stored position is no longer in MongoDB's oplog", historyHint]],
+  [
+    historyLost,
+    [
+      "The stored position is no longer in MongoDB's oplog",
+      `${historyHint}. A larger oplog tolerates a longer outage`,
+    ],
+  ],
   [
     280,
     [

@@ -3,7 +3,13 @@
  * documents, and then follow the change stream.
  */
 import { ConnectError } from '@naru/connect-api'
-import { type ChangeStreamOptions, type Document, type MongoClient, Timestamp } from 'mongodb'
+import {
+  type ChangeStream,
+  type ChangeStreamOptions,
+  type Document,
+  type MongoClient,
+  Timestamp,
+} from 'mongodb'
 import type { RawDocument } from '../bson/raw-document.ts'
 import type { Position } from './position.ts'
 
@@ -37,6 +43,17 @@ export interface EventBatch {
 export const fetchOptions = ({ fetchSize }: Capture) =>
   fetchSize === 0 ? {} : { batchSize: fetchSize }
 
+export function openStream(
+  { client, scope }: Capture,
+  pipeline: Document[],
+  options: ChangeStreamOptions,
+): ChangeStream {
+  if (scope.db === '') return client.watch(pipeline, options)
+  const database = client.db(scope.db)
+  if (scope.coll === '') return database.watch(pipeline, options)
+  return database.collection(scope.coll).watch(pipeline, options)
+}
+
 /** The cluster time of the next write. */
 export async function nextClusterTime(client: MongoClient): Promise<Timestamp> {
   const { operationTime } = await client.db('admin').command({ ping: 1 })
@@ -51,8 +68,8 @@ export async function nextClusterTime(client: MongoClient): Promise<Timestamp> {
 export const nameOf = ({ db, coll }: Namespace) => `${db}.${coll}`
 
 /** The namespace of an event. A name that the event lacks is empty. */
-export function namespaceOf(event: RawDocument): Namespace | undefined {
-  const ns = event.document('ns')
+export function namespaceOf(event: RawDocument, field = 'ns'): Namespace | undefined {
+  const ns = event.document(field)
   return ns && { db: ns.string('db') ?? '', coll: ns.string('coll') ?? '' }
 }
 

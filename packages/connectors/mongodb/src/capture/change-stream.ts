@@ -1,7 +1,8 @@
 import type { ChangeStream, ChangeStreamOptions, Document } from 'mongodb'
 import { RawDocument } from '../bson/raw-document.ts'
-import { type Capture, type EventBatch, fetchOptions } from './capture.ts'
-import type { StreamPosition } from './position.ts'
+import { type Capture, type EventBatch, fetchOptions, nameOf, openStream } from './capture.ts'
+import { checkHistory, timeOfToken } from './history.ts'
+import type { LastChange, StreamPosition } from './position.ts'
 
 /**
  * The driver must decode an event to find its resume token, but leaves the documents of an array in
@@ -19,6 +20,16 @@ export async function* followChanges(
   signal: AbortSignal,
 ): AsyncGenerator<EventBatch> {
   let position = start
+  // The driver resumes a stream by itself, possibly on a restored server, but never without a new
+  // connection.
+  let isSuspect = false
+  const suspect = () => {
+    isSuspect = true
+  }
+  using cleanup = new DisposableStack()
+  capture.client.on('connectionCreated', suspect)
+  cleanup.defer(() => capture.client.off('connectionCreated', suspect))
+  await checkHistory(capture, position, signal)
   // Dropping or renaming what is watched closes the stream. Its successor continues from there.
   while (!signal.aborted) {
     await using stream = watch(capture, position)
@@ -28,15 +39,28 @@ export async function* followChanges(
         const change: Document | null = await stream.tryNext()
         if (change !== null) events.push(new RawDocument(change['event'][0]))
       } while (stream.bufferedCount() > 0 && events.length < capture.maxBatchSize)
+      if (isSuspect) {
+        isSuspect = false
+        await checkHistory(capture, position, signal)
+      }
       const token = stream.resumeToken as Document | null
-      if (token) position = { token }
+      if (token) position = { token, lastChange: lastChangeOf(capture, events, position) }
       yield { events, position }
     }
   }
 }
 
+function lastChangeOf(
+  { scope }: Capture,
+  events: readonly RawDocument[],
+  before: StreamPosition,
+): LastChange | undefined {
+  const time = timeOfToken(events.at(-1)?.document('_id')?.string('_data'))
+  if (time !== undefined) return { time, scope: nameOf(scope) }
+  return 'token' in before ? before.lastChange : undefined
+}
+
 function watch(capture: Capture, position: StreamPosition): ChangeStream {
-  const { client, scope } = capture
   const options: ChangeStreamOptions = {
     ...capture.streamOptions,
     ...fetchOptions(capture),
@@ -46,9 +70,5 @@ function watch(capture: Capture, position: StreamPosition): ChangeStream {
       ? { startAfter: position.token }
       : { startAtOperationTime: position.time }),
   }
-  const pipeline = [...capture.pipeline, keepRaw]
-  if (scope.db === '') return client.watch(pipeline, options)
-  const database = client.db(scope.db)
-  if (scope.coll === '') return database.watch(pipeline, options)
-  return database.collection(scope.coll).watch(pipeline, options)
+  return openStream(capture, [...capture.pipeline, keepRaw], options)
 }

@@ -10,7 +10,16 @@ export interface CopyProgress {
   readonly after?: string | undefined
 }
 
-export type StreamPosition = { readonly token: Document } | { readonly time: Timestamp }
+/** Identifies the history of a position (history.ts). */
+export interface LastChange {
+  readonly time: Timestamp
+  /** What the stream that had the change watched. */
+  readonly scope: string
+}
+
+export type StreamPosition =
+  | { readonly token: Document; readonly lastChange?: LastChange | undefined }
+  | { readonly time: Timestamp }
 
 export interface CopyPosition {
   /** Where the change stream will start. */
@@ -24,7 +33,11 @@ const canonical = { relaxed: false }
 
 /** A resume token is stored as the Java connector stores it. */
 export function toOffset(position: Position): SourcePosition {
-  if ('token' in position) return { _id: BSON.EJSON.stringify(position.token, canonical) }
+  if ('token' in position) {
+    const { token, lastChange: last } = position
+    const _id = BSON.EJSON.stringify(token, canonical)
+    return last ? { _id, last_change: `${last.time.t}.${last.time.i} ${last.scope}` } : { _id }
+  }
   const time = { seconds: position.time.t, increment: position.time.i }
   if (!('copy' in position)) return time
   const { namespace, after } = position.copy
@@ -41,7 +54,8 @@ export function fromOffset(offset: SourcePosition | undefined): Position | undef
   const { _id, resume_token: token, namespace, after } = offset
   const { seconds = offset['sec'], increment = offset['ord'] ?? 0 } = offset
   try {
-    if (typeof _id === 'string') return { token: BSON.EJSON.parse(_id, canonical) }
+    if (typeof _id === 'string')
+      return { token: BSON.EJSON.parse(_id, canonical), lastChange: parseLastChange(offset) }
     if (typeof token === 'string') return { token: parseDebeziumToken(token) }
     if (typeof seconds !== 'number' || seconds < 0)
       throw new Error('it has neither _id nor seconds')
@@ -54,6 +68,12 @@ export function fromOffset(offset: SourcePosition | undefined): Position | undef
       hint: 'Stop the connector, and alter or reset its offsets',
     })
   }
+}
+
+function parseLastChange(offset: SourcePosition): LastChange | undefined {
+  const [, t, i, scope] = /^(\d+)\.(\d+) (.*)$/s.exec(String(offset['last_change'])) ?? []
+  if (scope === undefined) return undefined
+  return { time: new Timestamp({ t: Number(t), i: Number(i) }), scope }
 }
 
 /** Debezium stores the token's `_data`, or since version 3 its BSON in base64. */

@@ -2,6 +2,7 @@ import { type ConnectRecord, DataError, type SourceTaskContext } from '@naru/con
 import { stringifyExtendedJson } from '@naru/data/internal'
 import type { RawDocument } from '../bson/raw-document.ts'
 import { nameOf, namespaceOf } from './capture.ts'
+import { ExposureError } from './exposure.ts'
 
 /** Returns the records of an event, or the reason why it is dropped. */
 export type EventMapper = (event: RawDocument) => readonly ConnectRecord[] | string
@@ -20,6 +21,7 @@ export function recordsOf(
       if (typeof result !== 'string') return result
       context.reportDropped(`an event of ${originOf(event)}`, result)
     } catch (cause) {
+      if (cause instanceof ExposureError) throw cause
       const subject = `${keyOf(event)} of ${originOf(event)}`
       const message = `Cannot convert ${subject}: ${(cause as Error).message}`
       context.reportError(new DataError(message, { cause }))

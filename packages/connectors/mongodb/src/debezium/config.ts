@@ -4,6 +4,7 @@ import { anchored, captureKeys, listKey } from '@naru/relational'
 import type { MongoClientOptions } from 'mongodb'
 import { parsePipeline } from '../bson/pipeline.ts'
 import type { Namespace } from '../capture/capture.ts'
+import { checkExclusions } from '../capture/pipeline-exclusions.ts'
 import { storeKeys, validateUri } from '../client.ts'
 import { parseFieldRules } from './field-rules.ts'
 
@@ -51,6 +52,9 @@ export const keys = {
   'field.exclude.list': listKey(
     'The fields to omit, as `DATABASE.COLLECTION.PATH`. `*` stands for any database or collection.',
     'field.blacklist',
+  ),
+  'naru.visible.fields': text(
+    'Fields that [resemble an excluded one](#hiding-fields) but may stay visible, in the same form.',
   ),
   'field.renames': text('The fields to rename, as `DATABASE.COLLECTION.PATH:NAME`.'),
   'capture.mode': choice(
@@ -126,6 +130,9 @@ export function clientOptionsOf(config: CdcConfig): MongoClientOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value))
 }
 
+export const copiesExisting = (config: CdcConfig): boolean =>
+  !['no_data', 'schema_only', 'never'].includes(config['snapshot.mode'])
+
 export function scopeOf(config: CdcConfig): Namespace {
   const [db = '', ...rest] = config['capture.target'].split('.')
   return config['capture.scope'] === 'deployment'
@@ -183,8 +190,12 @@ export function validate(config: CdcConfig): ConfigProblem[] {
       reject(`${level}.exclude.list`, `cannot be combined with ${level}.include.list`)
   }
   check('field.exclude.list', () => parseFieldRules(config['field.exclude.list'], ''))
+  check('naru.visible.fields', () => parseFieldRules(config['naru.visible.fields'], ''))
   check('field.renames', () => parseFieldRules('', config['field.renames']))
-  check('cursor.pipeline', () => parsePipeline(config['cursor.pipeline']))
+  check('cursor.pipeline', () => {
+    parsePipeline(config['cursor.pipeline'])
+    checkExclusions(config['cursor.pipeline'])
+  })
   const { db, coll } = scopeOf(config)
   const scope = config['capture.scope']
   if (scope !== 'deployment' && (db === '' || (coll === '') !== (scope === 'database')))

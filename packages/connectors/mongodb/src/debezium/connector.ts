@@ -6,6 +6,7 @@ import { connect, toConnectError } from '../client.ts'
 import { clientOptionsOf, keys, uriOf, validate } from './config.ts'
 import { Envelopes } from './envelope.ts'
 import { readEvents } from './events.ts'
+import { FieldGuard } from './field-guard.ts'
 
 export const mongoCdcSource = defineSource({
   name: 'MongoCdcSource',
@@ -18,7 +19,8 @@ export const mongoCdcSource = defineSource({
   async *read(context) {
     const { config, clock, signal } = context
     const partition = { server_id: config['topic.prefix'] }
-    const envelopes = new Envelopes(config, clock)
+    const guard = new FieldGuard(config)
+    const envelopes = new Envelopes(config, clock, guard)
     const heartbeatMs = config['heartbeat.interval.ms']
     let nextHeartbeatMs = heartbeatMs === 0 ? Infinity : clock.monotonic()
     try {
@@ -28,6 +30,7 @@ export const mongoCdcSource = defineSource({
         context,
         client,
         stored,
+        guard,
       )) {
         const last = phase === 'last' ? events.at(-1) : undefined
         const records = recordsOf(context, events, (event) =>

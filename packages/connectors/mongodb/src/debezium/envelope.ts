@@ -19,7 +19,9 @@ import {
 } from '@naru/relational'
 import type { RawDocument } from '../bson/raw-document.ts'
 import { type Namespace, nameOf, namespaceOf } from '../capture/capture.ts'
+import { exclusionCheck } from '../capture/pipeline-exclusions.ts'
 import type { CdcConfig } from './config.ts'
+import type { FieldGuard, Images } from './field-guard.ts'
 import { applyRule, applyRuleToChange, type FieldRule, parseFieldRules } from './field-rules.ts'
 
 /** The value of `source.snapshot`. */
@@ -74,6 +76,7 @@ interface CapturedCollection {
   readonly keySchema: DataSchema
   readonly valueSchema: DataSchema
   readonly rules: readonly FieldRule[]
+  checkHidden(images: Images): void
 }
 
 const maxCachedCollections = 10_000
@@ -83,11 +86,18 @@ const toJson = (value: Bson) => stringifyExtendedJson(value, 'legacy', debeziumL
 export class Envelopes {
   readonly #config: CdcConfig
   readonly #clock: Clock
+  readonly #guard: FieldGuard
+  readonly #checkPipeline: (event: RawDocument) => void
   readonly #rulesOf: ReturnType<typeof parseFieldRules>
   /** Converters compile a schema once per object. */
   readonly #collections = new Map<string, CapturedCollection>()
 
-  constructor(config: CdcConfig, clock: Clock) {
+  constructor(config: CdcConfig, clock: Clock, guard: FieldGuard) {
+    this.#guard = guard
+    this.#checkPipeline = exclusionCheck({
+      hint: 'Remove it with field.exclude.list instead, which also applies to updates and copies',
+      pipeline: config['cursor.pipeline'],
+    })
     this.#config = config
     this.#clock = clock
     this.#rulesOf = parseFieldRules(config['field.exclude.list'], config['field.renames'])
@@ -96,22 +106,30 @@ export class Envelopes {
   /** Returns the records of an event, or the reason why it has none. */
   recordsOf(event: RawDocument, snapshot: SnapshotMark): ConnectRecord[] | string {
     const type = event.string('operationType') ?? ''
+    const ns = namespaceOf(event)
+    const to = type === 'rename' ? namespaceOf(event, 'to') : undefined
+    if (ns !== undefined && to !== undefined) this.#guard.checkRename(ns, to)
     if (!Object.hasOwn(operations, type)) return `Debezium has no event for ${type}`
     const op = snapshot === 'false' ? (operations[type] as string) : 'r'
-    const ns = namespaceOf(event)
     const id = event.document('documentKey')?.get('_id')
     if (ns === undefined || id === undefined) throw new Error('the event lacks ns or documentKey')
-    const { topic, keySchema, valueSchema, rules } = this.#collection(ns)
-    const documentIn = (field: string) => {
-      const document: Bson | undefined = event.document(field)?.decode()
-      if (document === undefined) return null
-      return toJson(rules.reduce<Bson>((result, rule) => applyRule(result, rule), document))
-    }
-    const after = documentIn('fullDocument')
+    const { topic, keySchema, valueSchema, rules, checkHidden } = this.#collection(ns)
     const description = event.get('updateDescription')
+    const images = {
+      before: event.document('fullDocumentBeforeChange')?.decode(),
+      after: event.document('fullDocument')?.decode(),
+      updatedFields: bsonField(description, 'updatedFields'),
+    }
+    checkHidden(images)
+    this.#checkPipeline(event)
+    const textOf = (document: Bson | undefined) =>
+      document === undefined
+        ? null
+        : toJson(rules.reduce<Bson>((result, rule) => applyRule(result, rule), document))
+    const after = textOf(images.after)
     if (after === null) requirePlainPaths(description)
     const value = {
-      before: documentIn('fullDocumentBeforeChange'),
+      before: textOf(images.before),
       after,
       updateDescription: description === undefined ? null : describeUpdate(description, rules),
       source: this.#source(event, ns, snapshot),
@@ -161,6 +179,7 @@ export class Envelopes {
       keySchema: struct(`${name}.Key`, { id: string }),
       valueSchema: struct(`${name}.Envelope`, envelopeFields),
       rules: this.#rulesOf(ns),
+      checkHidden: this.#guard.checkOf(ns),
     }
     if (this.#collections.size >= maxCachedCollections) this.#collections.clear()
     this.#collections.set(nameOf(ns), collection)

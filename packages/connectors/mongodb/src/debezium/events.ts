@@ -15,8 +15,9 @@ import { followChanges } from '../capture/change-stream.ts'
 import { copyExisting } from '../capture/copy.ts'
 import type { CopyPosition, Position } from '../capture/position.ts'
 import { historyLost } from '../client.ts'
-import { type CdcConfig, filterKeys, type keys, scopeOf } from './config.ts'
+import { type CdcConfig, copiesExisting, filterKeys, type keys, scopeOf } from './config.ts'
 import { operations } from './envelope.ts'
+import type { FieldGuard } from './field-guard.ts'
 import { CollectionFilter } from './filters.ts'
 
 interface PhasedBatch extends EventBatch {
@@ -26,12 +27,11 @@ interface PhasedBatch extends EventBatch {
   readonly filters?: SourceOffset | undefined
 }
 
-const modesWithoutCopy = ['no_data', 'schema_only', 'never']
-
 export async function* readEvents(
   context: SourceTaskContext<typeof keys>,
   client: MongoClient,
   stored: Position | undefined,
+  guard: FieldGuard,
 ): AsyncGenerator<PhasedBatch> {
   const { config, logger, signal } = context
   const mode = config['snapshot.mode']
@@ -39,6 +39,7 @@ export async function* readEvents(
   const capture = await captureOf(client, config, filter)
   const collections = await tryListCollections(capture)
   if (collections !== undefined) filter.reportUnmatched(logger, collections)
+  guard.start(collections)
   const copy = (from: CopyPosition, selects = (_: Namespace) => true) => {
     const isCopied = (ns: Namespace) => filter.isCopied(ns) && selects(ns)
     return readCopy({ ...capture, fetchSize: config['snapshot.fetch.size'] }, isCopied, from)
@@ -49,7 +50,7 @@ export async function* readEvents(
   // The stored position stays, so that the deletes since then are replayed.
   if (mode === 'always' && stored !== undefined && !('copy' in stored)) {
     for await (const batch of copy(await newCopy())) yield { ...batch, position: stored }
-  } else if (change !== undefined && stored !== undefined && !modesWithoutCopy.includes(mode)) {
+  } else if (change !== undefined && stored !== undefined && copiesExisting(config)) {
     // An unfinished copy has yet to reach the collections after its own.
     const isPassed = (ns: Namespace) => !('copy' in stored) || nameOf(ns) < stored.copy.namespace
     const isAdded = (ns: Namespace) => !change.previous.includes(ns) && isPassed(ns)
@@ -63,7 +64,7 @@ export async function* readEvents(
   for (let start = stored; ; start = undefined) {
     if (start === undefined) {
       const fresh = await newCopy()
-      start = modesWithoutCopy.includes(mode) ? { time: fresh.time } : fresh
+      start = copiesExisting(config) ? fresh : { time: fresh.time }
       // Until this is durable, a restart would choose a later start and miss what lies between.
       context.requestCommit()
       yield { events: [], position: start, phase: 'stream', filters }

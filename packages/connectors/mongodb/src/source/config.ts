@@ -3,6 +3,7 @@ import { isStruct, Temporal } from '@naru/data'
 import { compilePattern } from '@naru/patterns'
 import { Timestamp } from 'mongodb'
 import { parsePipeline } from '../bson/pipeline.ts'
+import { checkExclusions } from '../capture/pipeline-exclusions.ts'
 import { connectionKeys, validateUri } from '../client.ts'
 import { jsonForms } from './formats.ts'
 
@@ -124,7 +125,10 @@ export function parseStartTime(time: string): Timestamp {
 }
 
 const parsers = {
-  pipeline: parsePipeline,
+  pipeline(json: string) {
+    parsePipeline(json)
+    checkExclusions(json)
+  },
   'startup.mode.copy.existing.pipeline': parsePipeline,
   'startup.mode.copy.existing.namespace.regex': (regex: string) => compilePattern(regex),
   'startup.mode.timestamp.start.at.operation.time': parseStartTime,

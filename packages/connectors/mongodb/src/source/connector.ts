@@ -1,6 +1,6 @@
-import { defineSource, type SourceTaskContext } from '@naru/connect-api'
+import { defineSource, type SourceOffset, type SourceTaskContext } from '@naru/connect-api'
 import { compilePattern } from '@naru/patterns'
-import type { MongoClient } from 'mongodb'
+import type { Document, MongoClient } from 'mongodb'
 import { parsePipeline } from '../bson/pipeline.ts'
 import {
   type Capture,
@@ -12,7 +12,8 @@ import {
 } from '../capture/capture.ts'
 import { followChanges } from '../capture/change-stream.ts'
 import { copyExisting, isResumable } from '../capture/copy.ts'
-import { fromOffset, type Position, toOffset } from '../capture/position.ts'
+import { pipelineChangeOf } from '../capture/pipeline-change.ts'
+import { type CopyPosition, fromOffset, type Position, toOffset } from '../capture/position.ts'
 import { recordsOf } from '../capture/records.ts'
 import { connect, toConnectError } from '../client.ts'
 import { copiesExisting, keys, parseStartTime, type SourceConfig, validate } from './config.ts'
@@ -22,6 +23,9 @@ type Context = SourceTaskContext<typeof keys>
 
 const copyStagesOf = (config: SourceConfig) =>
   parsePipeline(config['startup.mode.copy.existing.pipeline'])
+
+const partitionNameOf = (config: SourceConfig): string =>
+  config['offset.partition.name'] || `${config.database}.${config.collection}`
 
 export const mongoSource = defineSource({
   name: 'MongoSource',
@@ -33,16 +37,14 @@ export const mongoSource = defineSource({
 
   async *read(context) {
     const { config, signal } = context
-    const partition = {
-      ns: config['offset.partition.name'] || `${config.database}.${config.collection}`,
-    }
+    const partition = { ns: partitionNameOf(config) }
     const map = eventMapper(config)
     try {
       const stored = fromOffset(await context.offset(partition))
-      for await (const { events, position } of readEvents(context, stored)) {
+      for await (const { events, position, also = [] } of readEvents(context, stored)) {
         yield {
           records: recordsOf(context, events, map),
-          offsets: position && [{ partition, offset: toOffset(position) }],
+          offsets: position && [{ partition, offset: toOffset(position) }, ...also],
         }
       }
     } catch (error) {
@@ -54,22 +56,31 @@ export const mongoSource = defineSource({
 async function* readEvents(
   context: Context,
   stored: Position | undefined,
-): AsyncGenerator<EventBatch> {
+): AsyncGenerator<EventBatch & { readonly also?: readonly SourceOffset[] }> {
   const { config, signal } = context
   const capture = captureOf(await connect(context, config['connection.uri']), config)
   const start = stored ?? (await initialPosition(capture.client, config))
   const regex = compilePattern(config['startup.mode.copy.existing.namespace.regex'])
   const isCopied = (ns: Namespace) => regex.matcher(nameOf(ns)).find()
   await reportUnmatched(context, capture, isCopied)
-  if (stored === undefined) {
+  const copy = (from: CopyPosition, selection: readonly Document[] = []) => {
+    const stagesOf = (ns: Namespace) => (isCopied(ns) ? copyStagesOf(config) : undefined)
+    return copyExisting(capture, { stagesOf, pipeline: [...selection, ...capture.pipeline] }, from)
+  }
+  const change = copiesExisting(config)
+    ? await pipelineChangeOf(context, partitionNameOf(config), config.pipeline)
+    : undefined
+  if (stored !== undefined && change?.admitted !== undefined) {
+    const from = { time: await nextClusterTime(capture.client), copy: { namespace: '' } }
+    // The stored position stays, so that the changes since then are replayed.
+    for await (const { events } of copy(from, change.admitted)) yield { events, position: stored }
+  }
+  if (stored === undefined || change !== undefined) {
     // Until this is durable, a restart would choose a later start and miss what lies between.
     context.requestCommit()
-    yield { events: [], position: start }
+    yield { events: [], position: start, also: change === undefined ? [] : [change.offset] }
   }
-  if ('copy' in start) {
-    const stagesOf = (ns: Namespace) => (isCopied(ns) ? copyStagesOf(config) : undefined)
-    yield* copyExisting(capture, { stagesOf, pipeline: capture.pipeline }, start)
-  }
+  if ('copy' in start) yield* copy(start)
   yield* followChanges(capture, start, signal)
 }
 

@@ -2,8 +2,9 @@ import { type DataSchema, nullData, type SchemaAndValue } from '@naru/data'
 import { schemaCache, stringifyExtendedJson } from '@naru/data/internal'
 import type { RawDocument } from '../bson/raw-document.ts'
 import { namespaceOf } from '../capture/capture.ts'
+import { exclusionCheck } from '../capture/pipeline-exclusions.ts'
 import type { EventMapper } from '../capture/records.ts'
-import { parseNamespaceMap, type SourceConfig } from './config.ts'
+import { copiesExisting, parseNamespaceMap, type SourceConfig } from './config.ts'
 import { jsonForms, withSchema } from './formats.ts'
 
 export function eventMapper(config: SourceConfig): EventMapper {
@@ -11,7 +12,14 @@ export function eventMapper(config: SourceConfig): EventMapper {
   const encodeKey = encoder(config['output.format.key'], config)
   const encodeValue = encoder(config['output.format.value'], config)
   const hasTombstones = config['publish.full.document.only.tombstone.on.delete']
+  const checkHidden = exclusionCheck({
+    hint: 'Remove that too in pipeline. For a change with a dot in its name, remove updateDescription',
+    pipeline: config.pipeline,
+    copyPipeline: copiesExisting(config) ? config['startup.mode.copy.existing.pipeline'] : '',
+    isDocumentOnly: config['publish.full.document.only'],
+  })
   return (event) => {
+    checkHidden(event)
     const document = config['publish.full.document.only'] ? event.document('fullDocument') : event
     const isTombstone = hasTombstones && event.string('operationType') === 'delete'
     if (document === undefined && !isTombstone)
