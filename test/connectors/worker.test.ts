@@ -477,6 +477,22 @@ it("refuses a change of offsets that those in the sink's target would override",
   expect((await call(`DELETE ${path}/offsets`)).status).toBe(200)
 })
 
+it('refuses to reset a source while its topic would keep deleted rows', async () => {
+  const path = '/connectors/copier'
+  await cluster.put('copier', { 'connector.class': 'Copier', topic: 'copier' })
+  await poll(() => offsets('copier')).toHaveLength(1)
+  await poll(async () => (await call(`GET ${path}/topics`)).body.copier.topics).toEqual(['copier'])
+  await call(`PUT ${path}/stop`)
+  expect(await call(`DELETE ${path}/offsets`)).toMatchObject({
+    status: 409,
+    text: expect.stringContaining('deleted meanwhile in copier'),
+  })
+  expect(await offsets('copier')).toHaveLength(1)
+  await cluster.client.admin.deleteTopic('copier')
+  await poll(async () => (await call(`DELETE ${path}/offsets`)).status).toBe(200)
+  expect(await offsets('copier')).toEqual([])
+})
+
 // Last, because it stops the only broker.
 it('shows that tasks wait for the brokers, although the status topic is down too', async () => {
   const names = ['outage-source', 'outage-sink'] as const

@@ -107,4 +107,19 @@ const relay = defineSource({
   },
 })
 
-export const connectors = [sequences, login, buffer, relay]
+/** Copies one row, and would never delete it. */
+const copier = defineSource({
+  name: 'Copier',
+  keys: { topic: { type: 'string', documentation } },
+  copiesWithoutDeletes: () => true,
+  async *read({ config: { topic }, requestCommit, clock, signal }) {
+    requestCommit()
+    yield {
+      records: [{ topic, key: nothing, value: { schema: null, value: 'row' } }],
+      offsets: [{ partition: { topic }, offset: { copied: true } }],
+    }
+    await sleep(clock, 3_600_000, signal)
+  },
+})
+
+export const connectors = [sequences, login, buffer, relay, copier]

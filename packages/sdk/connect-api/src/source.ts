@@ -111,6 +111,11 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   /** Whether resuming from an offset never repeats a record (KIP-618). Default: false. */
   supportsExactlyOnce?(config: ConfigOf<Keys>): boolean
   /**
+   * Whether a start without offsets copies the existing rows, but leaves deleted ones in topics.
+   * The worker then refuses to reset the offsets while those topics exist. Default: false.
+   */
+  copiesWithoutDeletes?(config: ConfigOf<Keys>): boolean
+  /**
    * Runs one task. The worker requests the next batch only when its producer has capacity. If the
    * iteration ends by itself, the source is exhausted. A `RetriableError` restarts the task from
    * its committed offsets; any other error fails it.

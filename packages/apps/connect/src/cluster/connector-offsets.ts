@@ -54,6 +54,7 @@ export class OffsetAdmin {
     }
     const connector = this.#connectors.get(name)
     const isSource = await this.#isSource(connector)
+    if (isSource && changes === undefined) await this.#requireCleanReset(connector)
     if (isSource && config['exactly.once.source.support'] === 'enabled') {
       await fenceProducers(this.#context, configs.state, name)
     }
@@ -63,6 +64,21 @@ export class OffsetAdmin {
     if (isSource) return (await this.#sourceOffsets(connector, signal)).write(offsets)
     await this.#requireEffect(connector, offsets, signal)
     await this.#alterGroup(sinkGroupOf(connector.config), offsets)
+  }
+
+  /** Refuses a reset after which the topics would keep the rows that were deleted meanwhile. */
+  async #requireCleanReset({ name, config }: StoredConnector): Promise<void> {
+    const { planner, statuses } = this.#dependencies
+    const { plan } = await planner.validate(config)
+    if (plan?.type !== 'source' || !plan.connector.copiesWithoutDeletes?.(plan.config)) return
+    const { admin } = this.#context.client
+    const found = await Promise.all(statuses.topics(name).map((topic) => admin.findTopic(topic)))
+    const topics = found.flatMap((topic) => topic?.name ?? [])
+    if (topics.length === 0) return
+    throw new HttpError(
+      409,
+      `After a reset, connector ${name} would copy the existing rows, and leave those that were deleted meanwhile in ${topics.slice(0, 10).join(', ')}. Delete its topics and the copies of them first. To accept that instead, PATCH its offsets to null`,
+    )
   }
 
   /** Refuses a change that the offsets in a sink's target system would override. */

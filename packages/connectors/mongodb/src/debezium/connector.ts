@@ -3,7 +3,7 @@ import { heartbeat } from '@naru/relational'
 import { fromOffset, toOffset } from '../capture/position.ts'
 import { recordsOf } from '../capture/records.ts'
 import { connect, toConnectError } from '../client.ts'
-import { clientOptionsOf, keys, uriOf, validate } from './config.ts'
+import { clientOptionsOf, copiesExisting, keys, uriOf, validate } from './config.ts'
 import { Envelopes } from './envelope.ts'
 import { readEvents } from './events.ts'
 import { FieldGuard } from './field-guard.ts'
@@ -14,6 +14,7 @@ export const mongoCdcSource = defineSource({
   maxTasks: 1,
   keys,
   validate,
+  copiesWithoutDeletes: copiesExisting,
   supportsExactlyOnce: (config) => !['always', 'when_needed'].includes(config['snapshot.mode']),
 
   async *read(context) {

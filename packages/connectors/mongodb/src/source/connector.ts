@@ -33,6 +33,7 @@ export const mongoSource = defineSource({
   maxTasks: 1,
   keys,
   validate,
+  copiesWithoutDeletes: copiesExisting,
   supportsExactlyOnce: (config) => !copiesExisting(config) || isResumable(copyStagesOf(config)),
 
   async *read(context) {
