@@ -27,7 +27,7 @@ export async function startPostgres(options: PostgresOptions = {}) {
       `port=${connection.port}`,
       'unix_socket_directories=',
       'wal_level=logical',
-      'max_replication_slots=100',
+      'max_replication_slots=200',
       'max_prepared_transactions=2',
       // The page cache survives a killed process.
       'fsync=off',

@@ -20,7 +20,7 @@ import {
   formatZonedTimestamp,
   intervalType,
   microDuration,
-  utcTime,
+  offsetTime,
   zonedTime,
 } from './time-types.ts'
 
@@ -144,7 +144,7 @@ function knownType(
     case 'timestamptz':
       return zonedTimestampType((text) => formatZonedTimestamp(text, precision))
     case 'timetz':
-      return usage.isKey ? utcTime : zonedTime
+      return usage.isKey ? zonedTime : offsetTime
     case 'interval':
       return intervalType(config, usage.hasHad(microDuration))
     default:

@@ -24,12 +24,12 @@ export function formatZonedTimestamp(text: string, precision: number): string {
 const zonedTimeName = 'io.debezium.time.ZonedTime'
 
 /** Keeps the offset, which is part of the value: 12:00+01 does not equal 11:00+00. */
-export const zonedTime = namedString(zonedTimeName, (text) =>
+export const offsetTime = namedString(zonedTimeName, (text) =>
   text.replace(/[+-]\d\d$/, (offset) => (offset === '+00' ? 'Z' : `${offset}:00`)),
 )
 
-/** For a key, whose bytes must remain those that Debezium and existing topics have. */
-export const utcTime = namedString(zonedTimeName, (text) => {
+/** Normalized to UTC, as in Debezium. A key must keep the bytes that existing topics have. */
+export const zonedTime = namedString(zonedTimeName, (text) => {
   const [time = '', sign, zone] = text.split(/([+-])/)
   const offset = parseTime(`${zone}:00:00`.slice(0, 8)) * (sign === '-' ? -1 : 1)
   const micros = (parseTime(time) - offset + microsPerDay) % microsPerDay
