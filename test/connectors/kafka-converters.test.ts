@@ -50,7 +50,7 @@ const cases: [string, RawConfig, SchemaAndValue][] = [
   ['HoistField', { field: 'row' }, nested],
   [
     'Cast',
-    { spec: 'long:float64,double:int64,float:string,flag:int8,price:float64,int:boolean' },
+    { spec: 'small:float64,double:int64,float:string,flag:int8,price:float64,int:boolean' },
     all,
   ],
   [
