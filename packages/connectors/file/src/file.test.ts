@@ -3,6 +3,7 @@ import {
   mkdtempDisposableSync,
   readFileSync,
   renameSync,
+  statSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -95,6 +96,53 @@ describe('file source', () => {
     await source.read(1)
     writeFileSync(file, 'b\n')
     expect(await lines(source, 1)).toEqual(['b'])
+  })
+
+  it.each(['running', 'stopped'])(
+    'starts over in a file that was overwritten while %s',
+    async (state) => {
+      for (const [old, ...overwritten] of [
+        ['amount=12345', 'amount=1000000', 'next'],
+        ['same size', 'SAME SIZE'],
+        ['one\nend', 'two', 'end', 'more'],
+      ]) {
+        writeFileSync(file, `${old}\n`)
+        await using source = follow()
+        await source.read(1)
+        await source.commit()
+        if (state === 'stopped') await source.stop()
+        writeFileSync(file, `${overwritten.join('\n')}\n`)
+        expect(await lines(source, overwritten.length)).toEqual(overwritten)
+      }
+    },
+  )
+
+  it('continues in a file that is longer than its checked bytes, through restarts', async () => {
+    const expected = Array.from({ length: 3000 }, (_, index) => `${index}`.padEnd(99))
+    writeFileSync(file, `${expected.join('\n')}\n`)
+    await using source = follow({ 'batch.size': '150', 'max.line.bytes': '40000' })
+    const values: unknown[] = []
+    while (values.length < expected.length) {
+      values.push(...(await lines(source, 500)))
+      await source.commit()
+      await source.stop()
+      if (values.length > 2500) appendFileSync(file, 'last\n'.repeat(500))
+    }
+    expect(values.slice(0, expected.length + 1).filter((it) => it !== 'last')).toEqual(expected)
+  })
+
+  it.each([
+    ['a\nb\n', ['b']],
+    ['abc\n', ['abc']],
+    ['\n', ['']],
+  ])('continues an offset without a checksum only after a line of %j', async (text, expected) => {
+    writeFileSync(file, text)
+    await using source = follow()
+    source.setOffset(
+      { filename: file },
+      { position: 2, inode: statSync(file, { bigint: true }).ino },
+    )
+    expect(await lines(source, 1)).toEqual(expected)
   })
 
   it('treats a line that is not UTF-8 as invalid', async () => {

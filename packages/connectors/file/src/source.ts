@@ -1,13 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { constants, type FileHandle, open, stat } from 'node:fs/promises'
-import {
-  ConnectError,
-  DataError,
-  defineSource,
-  RetriableError,
-  type SourcePosition,
-  sleep,
-} from '@naru/connect-api'
+import { ConnectError, DataError, defineSource, RetriableError, sleep } from '@naru/connect-api'
+import { checksumOf, isIntact, maxCheckedBytes, resumePlace, startOfFile } from './place.ts'
 
 const stringSchema = { type: 'string' } as const
 const nullKey = { schema: null, value: null }
@@ -45,9 +39,10 @@ export const fileSource = defineSource({
   },
   supportsExactlyOnce: () => true,
 
-  async *read({ config, clock, signal, offset, resolvePath, reportError, reportDropped }) {
+  async *read({ config, clock, logger, signal, offset, resolvePath, reportError, reportDropped }) {
     const partition = { filename: config.file }
-    const buffer = Buffer.allocUnsafe(config['max.line.bytes'] + 1)
+    const maxLength = config['max.line.bytes'] + 1
+    const buffer = Buffer.allocUnsafe(maxCheckedBytes + maxLength)
     let stored = await offset(partition)
     while (!signal.aborted) {
       const path = await resolvePath(config.file)
@@ -59,19 +54,31 @@ export const fileSource = defineSource({
       const stats = await file.stat({ bigint: true })
       if (!stats.isFile()) throw new ConnectError(`${config.file} is not a regular file`)
       const inode = stats.ino
-      let position = resumePosition(stored, inode)
+      let place = resumePlace(stored, inode)
       for (let isRotated = false; !signal.aborted;) {
-        const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
-        const end = buffer.subarray(0, bytesRead).lastIndexOf(newline) + 1
-        if (end === 0 && bytesRead === buffer.length) throw lineTooLong(config.file, position)
-        for (const { lines, bytes } of splitLines(buffer.subarray(0, end), config['batch.size'])) {
+        // One read has the new lines and the bytes before them, which show an overwritten file.
+        const checked = Math.min(place.position, maxCheckedBytes)
+        const start = place.position - checked
+        const { bytesRead } = await file.read(buffer, 0, checked + maxLength, start)
+        if (!isIntact(place, buffer.subarray(0, Math.min(checked, bytesRead)))) {
+          logger.warn('file-replaced', { path: config.file, position: place.position })
+          place = startOfFile
+          continue
+        }
+        const text = buffer.subarray(checked, bytesRead)
+        const end = text.lastIndexOf(newline) + 1
+        if (end === 0 && text.length === maxLength) throw lineTooLong(config.file, place.position)
+        place = { ...place, checksum: place.checksum ?? checksumOf(buffer.subarray(0, checked)) }
+        for (const { lines, bytes } of splitLines(text.subarray(0, end), config['batch.size'])) {
           if (lines.length === 0) {
             reportError(
-              new DataError(`The line at byte ${position} of ${config.file} is not UTF-8`),
+              new DataError(`The line at byte ${place.position} of ${config.file} is not UTF-8`),
             )
           }
-          position += bytes
-          stored = { position, inode }
+          const position = place.position + bytes
+          const checksum = checksumOf(buffer.subarray(0, position - start))
+          place = { position, checksum }
+          stored = { position, inode, checksum }
           yield {
             records: lines.map((value) => ({
               topic: config.topic,
@@ -84,25 +91,18 @@ export const fileSource = defineSource({
         if (end > 0) continue
         // A rotated file is read to its end once more before its successor is opened.
         if (isRotated) {
-          const subject = `the line at byte ${position} of ${config.file}`
-          if (bytesRead > 0) reportDropped(subject, 'unfinished when the file was rotated')
+          const subject = `the line at byte ${place.position} of ${config.file}`
+          if (text.length > 0) reportDropped(subject, 'unfinished when the file was rotated')
           break
         }
         await sleep(clock, config['poll.interval.ms'], signal)
         isRotated = (await inodeOf(path)) !== inode
-        if ((await file.stat()).size < position) position = 0
       }
       // The successor of a deleted file can have the same inode.
       stored = undefined
     }
   },
 })
-
-/** The offsets of Kafka's FileStreamSource have no inode. */
-function resumePosition(stored: SourcePosition | undefined, inode: bigint): number {
-  const isSameFile = String(stored?.['inode'] ?? inode) === String(inode)
-  return isSameFile ? Number(stored?.['position'] ?? 0) : 0
-}
 
 /** `text` must end with a newline. A line that is not UTF-8 becomes a batch without lines. */
 function* splitLines(
