@@ -1,7 +1,9 @@
 import { basename, dirname } from 'node:path/posix'
+import { crc32 } from 'node:zlib'
 import { type ConnectRecord, defineSource, type RawConfig } from '@naru/connect-api'
 import { type DriverOptions, SourceDriver } from '@naru/connect-api/testing'
 import { stringifyJson } from '@naru/data'
+import { foregroundClock } from '@naru/platform'
 import { describe, expect, it } from 'vitest'
 import { DirectoryPoller } from './directory-poller.ts'
 import { directoryKeys, validateDirectory } from './keys.ts'
@@ -155,7 +157,7 @@ describe('changing files', () => {
   it('waits until a file is stable', async () => {
     const { remote, read } = setUp({ 'file.minimum.age.ms': '20' })
     let length = 0
-    remote.onList = () => length < 40 && remote.write('a', 'x'.repeat(++length))
+    remote.onList = () => length < 40 && remote.write('a', `${'x'.repeat(++length)}\n`)
     expect(await read(1)).toEqual(['x'.repeat(40)])
   })
 
@@ -181,11 +183,79 @@ describe('changing files', () => {
     }
   })
 
+  it('tails no replacement that merely has the same last record', async () => {
+    const { remote, read } = setUp({ 'file.tail': 'true' })
+    remote.write('a', 'one\nend\n')
+    await read(2)
+    remote.write('a', 'two\nend\nmore\n')
+    expect(await read(3)).toEqual(['two', 'end', 'more'])
+  })
+
+  it('continues an offset that has checked only its last record', async () => {
+    const { remote, source, read } = setUp()
+    remote.write('a', 'one\ntwo\nthree\n')
+    const checks = { checkedBytes: 4, checksum: crc32('two\n'), header: null, skippedRecords: 0 }
+    source.setOffset({ path: 'in/a' }, { position: 8, size: 14, modifiedAt: 0, ...checks })
+    expect(await read(1)).toEqual(['three'])
+  })
+
   it('divides the files among tasks', async () => {
     const remote = new MemoryFiles()
     for (const name of 'abcdefgh') remote.write(name, name)
     const readers = [0, 1].map((taskId) => setUp({}, { taskId, taskCount: 2 }, remote).read(4))
     expect((await Promise.all(readers)).flat().sort().join('')).toBe('abcdefgh')
+  })
+})
+
+describe('a last record without a line break', () => {
+  /** Each listing takes a second. */
+  function setUpWithTime(config: RawConfig = {}) {
+    let seconds = 0
+    const clock = { ...foregroundClock, monotonic: () => seconds * 1000 }
+    const timed = setUp({ 'file.minimum.age.ms': '5000', ...config }, { clock })
+    const events = new Map<number, () => void>()
+    timed.remote.onList = () => events.get(++seconds)?.()
+    return { ...timed, events, seconds: () => seconds }
+  }
+
+  it.each([
+    ['a.txt', 'one\n10', '00\n', ['one', '1000']],
+    ['a.json', '{}\n10', '00\n', [{}, 1000]],
+    ['a.csv', 'a\n"b\n', 'c"\n', [{ column01: 'a' }, { column01: 'b\nc' }]],
+  ])('waits for the rest of %s, and repeats no record', async (name, start, rest, expected) => {
+    const { remote, source, read, events } = setUpWithTime({ 'cleanup.policy': 'delete' })
+    remote.write(name, start)
+    events.set(50, () => remote.write(name, start + rest))
+    const first = await read(1)
+    await source.commit()
+    await source.stop()
+    expect([...first, ...(await read(1))]).toEqual(expected)
+  })
+
+  it('starts over if the stalled upload is replaced by another', async () => {
+    const { remote, read, events } = setUpWithTime()
+    const filler = 'x'.repeat(2000)
+    remote.write('a', `one\n${filler}\ncu`)
+    events.set(20, () => remote.write('a', `two\n${filler}\ncut\n`))
+    expect(await read(5)).toEqual(['one', filler, 'two', filler, 'cut'])
+  })
+
+  it.each([
+    ['a.txt', 'one\ntwo', ['one', 'two'], 61],
+    ['a.json', '{}\n{"a":1}', [{}, { a: 1 }], 6],
+  ])('arrives from the finished file %s', async (name, content, expected, second) => {
+    const { remote, read, seconds } = setUpWithTime()
+    remote.write(name, content)
+    expect(await read(2)).toEqual(expected)
+    expect(seconds()).toBe(second)
+  })
+
+  it('is not taken from a file that was overwritten after its listing', async () => {
+    const { remote, read } = setUp()
+    remote.write('a', 'one\ntwo')
+    expect(await read(1)).toEqual(['one'])
+    remote.write('a', 'three\n')
+    expect(await read(1)).toEqual(['three'])
   })
 })
 

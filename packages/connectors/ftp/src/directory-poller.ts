@@ -3,6 +3,7 @@ import { crc32 } from 'node:zlib'
 import { ConnectError, type SourceBatch, sleep } from '@naru/connect-api'
 import { compileNamePattern } from '@naru/patterns'
 import { type DirectoryContext, type FileOffset, FileReader } from './file-reader.ts'
+import { settledAgeMs } from './keys.ts'
 import {
   type FileVersion,
   isSameVersion,
@@ -65,9 +66,12 @@ export class DirectoryPoller {
         yield this.#advance(tracked, path, null)
       return
     }
-    const isStable = listedAt - listed.since >= config['file.minimum.age.ms']
-    if (config['file.tail'] ? listed.isRead : !isStable) return
-    for await (const batch of new FileReader(this.#context, this.#remote, path, file).read(offset))
+    const ageMs = listedAt - listed.since
+    const isSettled = ageMs >= settledAgeMs(config)
+    const isDue = ageMs >= config['file.minimum.age.ms'] && (isSettled || !listed.isRead)
+    if (config['file.tail'] ? listed.isRead : !isDue) return
+    const reader = new FileReader(this.#context, this.#remote, path, file)
+    for await (const batch of reader.read(offset, isSettled))
       yield { ...this.#advance(tracked, path, batch.offset), records: batch.records }
     listed.isRead = true
   }

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { type ConnectRecord, DataError, type SourceTaskContext } from '@naru/connect-api'
 import type { DataSchema, StructSchema } from '@naru/data'
+import { type Checks, Checksums, noChecks } from './checksums.ts'
 import { parseDeclaredSchema, project } from './declared-schema.ts'
 import { type Format, formatOf } from './formats.ts'
 import { type Frame, Framer } from './framer.ts'
@@ -10,14 +11,11 @@ import { isSameVersion, type RemoteFile, type RemoteFiles } from './remote-files
 export type DirectoryContext = SourceTaskContext<typeof directoryKeys>
 
 /** The source offset of a file. */
-export type FileOffset = {
+export type FileOffset = Checks & {
   readonly position: number
   /** The version of the file that `position` refers to. */
   readonly size: number
   readonly modifiedAt: number
-  /** The bytes before `position` that `checksum` covers. They show if the file was replaced. */
-  readonly checkedBytes: number
-  readonly checksum: number
   readonly header: string | null
   readonly skippedRecords: number
 }
@@ -27,7 +25,6 @@ export interface FileBatch {
   readonly offset: FileOffset
 }
 
-const maxCheckedBytes = 1024
 const text: DataSchema = { type: 'string' }
 const int64: DataSchema = { type: 'int64' }
 
@@ -49,50 +46,78 @@ export class FileReader {
     this.#valueSchema = parseDeclaredSchema(context.config['value.schema'])
   }
 
-  async *read(stored: FileOffset | null): AsyncGenerator<FileBatch> {
+  /** `isSettled` is whether a last record without a line break counts as complete. */
+  async *read(stored: FileOffset | null, isSettled: boolean): AsyncGenerator<FileBatch> {
     const { size, modifiedAt } = this.#file
-    const mayResume = this.#context.config['file.tail']
-      ? stored !== null && stored.position <= size
-      : isSameVersion(stored, this.#file)
-    if (mayResume && (yield* this.#readFrom({ ...(stored as FileOffset), size, modifiedAt })))
-      return
+    const check = stored && this.#checkOf(stored)
+    if (check && (yield* this.#readFrom({ ...stored, size, modifiedAt }, check, isSettled))) return
     if (stored !== null) this.#context.logger.info('file-replaced', { path: this.#path })
-    const start = { position: 0, checkedBytes: 0, checksum: 0, header: null, skippedRecords: 0 }
-    yield* this.#readFrom({ ...start, size, modifiedAt })
+    const start = { position: 0, ...noChecks, header: null, skippedRecords: 0 }
+    yield* this.#readFrom({ ...start, size, modifiedAt }, noChecks, isSettled)
+  }
+
+  /** What must be unchanged for reading to continue at an offset. Undefined if it cannot. */
+  #checkOf(stored: FileOffset): Checks | undefined {
+    const { position, size, prefixChecksum } = stored
+    if (position > this.#file.size) return undefined
+    if (this.#context.config['file.tail'] || isSameVersion(stored, this.#file)) return stored
+    // An upload that had stalled within a record may have gone on.
+    const mayContinue = position < size && typeof prefixChecksum === 'number'
+    return mayContinue ? { checkedBytes: position, checksum: prefixChecksum } : undefined
   }
 
   /** Returns false, without a batch, if the file no longer has the checked bytes. */
-  async *#readFrom(start: FileOffset): AsyncGenerator<FileBatch, boolean> {
+  async *#readFrom(
+    start: FileOffset,
+    check: Checks,
+    isSettled: boolean,
+  ): AsyncGenerator<FileBatch, boolean> {
     const { config } = this.#context
     const isTailed = config['file.tail']
     const columns = this.#valueSchema?.fields.map(({ name }) => name)
     const format = formatOf(this.#file.name, config, start.header ?? undefined, columns)
     const framer = new Framer(format.scan, start.position, config['max.record.bytes'])
+    const checksums = new Checksums(start.prefixChecksum ?? null)
     let offset = start
-    let position = start.position - start.checkedBytes
+    let position = start.position - check.checkedBytes
     let checksum = 0
+    const batchOf = (frames: readonly Frame[]) =>
+      this.#batchOf(frames, format, offset, (end) => checksums.at(position - end))
     for await (const chunk of this.#remote.read(this.#path, position)) {
       const checked = chunk.subarray(0, Math.max(start.position - position, 0))
+      const unread = chunk.subarray(checked.length)
       if (checked.length > 0) checksum = crc32(checked, checksum)
+      checksums.push(checked, unread)
       position += chunk.length
       if (position < start.position) continue
-      if (checksum !== start.checksum) return false
+      if (checksum !== check.checksum) return false
       // The file has changed, and is read again once it is stable.
       if (!isTailed && position > start.size) return true
-      const batch = this.#batchOf(framer.push(chunk.subarray(checked.length)), format, offset)
+      const batch = batchOf(framer.push(unread))
       if (batch.offset !== offset) yield batch
       offset = batch.offset
     }
     if (position < start.position) return false
-    // The last line of a growing file may be incomplete.
-    const isComplete = !isTailed && position === start.size
-    const batch = this.#batchOf(isComplete ? framer.finish() : [], format, offset)
+    const [last] = !isTailed && position === start.size ? framer.finish() : []
+    const batch = batchOf(last && (await this.#isWhole(last, format, isSettled)) ? [last] : [])
     // A file without new records still needs an offset for its version.
     if (batch.offset !== offset || offset === start) yield batch
     return true
   }
 
-  #batchOf(frames: readonly Frame[], format: Format, before: FileOffset): FileBatch {
+  /** Whether a record without a line break ends the file, rather than an upload that has stalled. */
+  async #isWhole({ bytes }: Frame, format: Format, isSettled: boolean): Promise<boolean> {
+    if (!isSettled && !(bytes && format.isClosed?.(bytes))) return false
+    // The listing may be old by now.
+    return isSameVersion(await this.#remote.stat(this.#path), this.#file)
+  }
+
+  #batchOf(
+    frames: readonly Frame[],
+    format: Format,
+    before: FileOffset,
+    checksAt: (position: number) => Checks,
+  ): FileBatch {
     const last = frames.at(-1)
     if (last === undefined) return { records: [], offset: before }
     const records: ConnectRecord[] = []
@@ -109,10 +134,8 @@ export class FileReader {
       }
       position = end
     }
-    const checked = last.bytes?.subarray(-maxCheckedBytes) ?? Buffer.alloc(0)
     const progress = { position, skippedRecords, header: format.header ?? null }
-    const check = { checkedBytes: checked.length, checksum: crc32(checked) }
-    return { records, offset: { ...before, ...progress, ...check } }
+    return { records, offset: { ...before, ...progress, ...checksAt(last.end) } }
   }
 
   #recordOf(value: ConnectRecord['value'], position: number): ConnectRecord {

@@ -9,6 +9,8 @@ export interface Format {
   readonly scan: Scanner
   /** What a reader that resumes must know about the start of the file. */
   readonly header?: string | undefined
+  /** Whether the syntax shows that a record without a line break has not been cut. */
+  isClosed?(bytes: Buffer): boolean
   /**
    * Returns undefined for a header or a blank line.
    * @throws DataError
@@ -35,7 +37,8 @@ export function formatOf(
     configured === format || (configured === 'auto' && extension.test(name))
   if (configured === 'binary')
     return { scan: () => -1, parse: (value) => ({ schema: binary, value }) }
-  if (is('json', /\.(jsonl?|ndjson)$/i)) return { scan: scanLine, parse: parseJsonLine }
+  if (is('json', /\.(jsonl?|ndjson)$/i))
+    return { scan: scanLine, parse: parseJsonLine, isClosed: isClosedJson }
   if (is('csv', /\.csv$/i))
     return new CsvFormat(config['csv.separator.char'], hasHeader, header, columns)
   if (is('tsv', /\.tsv$/i)) return new CsvFormat(9, hasHeader, header, columns)
@@ -50,6 +53,15 @@ function parseJsonLine(bytes: Buffer): SchemaAndValue | undefined {
   const line = lineOf(bytes)
   if (line.trim() === '') return undefined
   return { schema: null, value: parsing('JSON', () => parseJson(line)) }
+}
+
+/** The start of a number is a number too. */
+function isClosedJson(bytes: Buffer): boolean {
+  try {
+    return /[^\d\s]$/.test(lineOf(bytes).trimEnd()) && parseJsonLine(bytes) !== undefined
+  } catch {
+    return false
+  }
 }
 
 /** The message omits the cause, which quotes the data. */

@@ -100,6 +100,13 @@ export const directoryKeys = {
     min: 0,
     documentation: 'How long the size and time of a file must be unchanged before it is read.',
   },
+  'naru.unterminated.age.ms': {
+    type: 'long',
+    default: '',
+    min: 0,
+    documentation:
+      'The same for a last record without a line break. Default: a minute, or 0 if `file.minimum.age.ms` is 0.',
+  },
   'file.tail': {
     type: 'boolean',
     default: 'false',
@@ -177,6 +184,11 @@ export const directoryKeys = {
 } as const satisfies ConfigKeys
 
 export type DirectoryConfig = ConfigOf<typeof directoryKeys>
+
+/** How long a file must be unchanged before its end counts as the end of a record. */
+export function settledAgeMs(config: DirectoryConfig): number {
+  return config['naru.unterminated.age.ms'] ?? (config['file.minimum.age.ms'] === 0 ? 0 : 60_000)
+}
 
 export function validateDirectory(config: DirectoryConfig): ConfigProblem[] {
   const problems: ConfigProblem[] = []
