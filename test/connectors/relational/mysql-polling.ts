@@ -6,7 +6,11 @@ import type { TestDatabase } from './test-database.ts'
 const createTable = (name: string) => `CREATE TABLE ${name}
   (id int AUTO_INCREMENT PRIMARY KEY, ts timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP, n int)`
 
-export const mysqlDialect = { createTable, localTimestamp: 'datetime(6)' }
+export const mysqlDialect = {
+  createTable,
+  localTimestamp: 'datetime(6)',
+  restartIds: (id: number) => `ALTER TABLE t AUTO_INCREMENT = ${id}`,
+}
 
 export function mysqlPolling(createDatabase: () => Promise<TestDatabase>): void {
   it('waits for a statement that has drawn NOW() before its transaction starts', async () => {
@@ -71,7 +75,9 @@ export function mysqlPolling(createDatabase: () => Promise<TestDatabase>): void 
       ],
       ['year', '2024', 'date', '2024-01-01'],
       ['time(3)', "'01:02:03.5'", 'time', '01:02:03.5'],
-      ['timestamp(6)', "'2024-02-29 12:34:56.789+02:00'", 'timestamp', '2024-02-29T10:34:56.789Z'],
+      ['time(4)', "'00:00:01.0005'", 'int64', '1000500'],
+      ['timestamp(3)', "'2024-02-29 12:34:56.789+02:00'", 'timestamp', '2024-02-29T10:34:56.789Z'],
+      ['timestamp(6)', "'2024-02-29 12:34:56.789012+02:00'", 'int64', '1709202896789012'],
       ['varchar(5) CHARACTER SET latin1', "'é€'", 'string', 'é€'],
       ['text COLLATE utf8mb4_bin', "'🙂'", 'string', '🙂'],
       ['blob', "x'00ff'", 'bytes', '00ff'],

@@ -1,7 +1,7 @@
 /** What the JDBC source does on both PostgreSQL and MySQL. */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { ConnectRecord } from '@naru/connect-api'
-import type { SourceDriver } from '@naru/connect-api/testing'
+import type { ConnectRecord, SourceConnector } from '@naru/connect-api'
+import { SourceDriver } from '@naru/connect-api/testing'
 import { Temporal } from '@naru/data'
 import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -13,6 +13,8 @@ export interface PollingDialect {
   createTable(name: string): string
   /** A timestamp without a time zone, in microseconds. */
   readonly localTimestamp: string
+  /** Makes `id` the next one that the table `t` generates. */
+  restartIds(id: number): string
 }
 
 export const rowOf = (record: ConnectRecord | undefined) => record?.value.value as Struct
@@ -37,7 +39,7 @@ export async function expectWaiting(source: SourceDriver): Promise<void> {
 
 export function pollingScenarios(
   createDatabase: () => Promise<TestDatabase>,
-  { createTable, localTimestamp }: PollingDialect,
+  { createTable, localTimestamp, restartIds }: PollingDialect,
 ): void {
   const byTimestamp = { mode: 'timestamp', 'timestamp.column.name': 'ts' }
   const timedTable = `CREATE TABLE t (id int NOT NULL, ts ${localTimestamp} NOT NULL)`
@@ -111,7 +113,7 @@ export function pollingScenarios(
       await source.stop()
     }
     expect(new Set(ids).size).toBe(rows.length)
-    expect(source.offset({ protocol: '1', table: `${db.dialect.namespace}.t` })).toEqual({
+    expect(source.offset({ protocol: '1', table: `${db.dialect.namespace}.t` })).toMatchObject({
       timestamp: Date.UTC(2024, 0, 1),
       timestamp_nanos: 3000,
     })
@@ -143,6 +145,7 @@ export function pollingScenarios(
       mode: 'timestamp+incrementing',
       'incrementing.column.name': 'ID',
       'db.timezone': 'Europe/Paris',
+      'timestamp.granularity': 'connect_logical',
     })
     const timestamp = Date.UTC(2024, 6, 1, 10, 0, 0, 123)
     source.setOffset({ table: 't' }, { timestamp, timestamp_nanos: 123_457_000, incrementing: 2 })
@@ -151,6 +154,90 @@ export function pollingScenarios(
     expect(rowOf(records[0])['ts']).toEqual(Temporal.Instant.fromEpochMilliseconds(timestamp))
     await db.sql("UPDATE t SET ts = '2024-07-02 00:00:00' WHERE id = 1")
     expect(idsOf(await source.read(1))).toEqual([1])
+  })
+
+  it('carries microseconds to a new topic, and keeps the schema of an existing one', async () => {
+    await using db = await createDatabase()
+    const insert = (id: number, fraction: string) =>
+      db.sql(`INSERT INTO t VALUES (${id}, '1970-01-01 00:00:0${id}.${fraction}')`)
+    const timeOf = async (source: SourceDriver) => rowOf((await source.read(1))[0])['ts']
+    const connector = db.dialect.connectors.findLast(({ type }) => type === 'source')
+    const sourceAfter = (records: readonly ConnectRecord[]) => {
+      const { read, ...rest } = connector as SourceConnector
+      const lastRecords = async () => records
+      return new SourceDriver(
+        { ...rest, read: (context) => read({ ...context, lastRecords }) },
+        { ...db.dialect.sinkConfig, ...byTimestamp, 'poll.interval.ms': '20' },
+      )
+    }
+    await db.sql(timedTable)
+    await insert(1, '001')
+    const [fresh, existing] = [db.jdbcSource(byTimestamp), db.jdbcSource(byTimestamp)]
+    const records = await readTransaction(fresh)
+    expect(records.map(rowOf)).toEqual([{ id: 1, ts: 1_001_000n }])
+    await fresh.stop()
+    existing.setOffset({ table: 't' }, { timestamp: 0 })
+    const inMillis = await existing.read(1)
+    expect(rowOf(inMillis[0])['ts']).toEqual(Temporal.Instant.fromEpochMilliseconds(1001))
+    // Without an offset, the topic decides.
+    await using afterReset = sourceAfter(records)
+    expect(await timeOf(afterReset)).toBe(1_001_000n)
+    await using afterOldRecords = sourceAfter(inMillis)
+    expect(await timeOf(afterOldRecords)).toBeInstanceOf(Temporal.Instant)
+
+    await insert(2, '000001')
+    expect(await timeOf(fresh)).toBe(2_000_001n)
+    await expect(existing.read(1)).rejects.toThrow('00:00:02.000001 has microseconds')
+  })
+
+  it.each(['incrementing', 'timestamp', 'timestamp+incrementing'])(
+    'fails at a row that appears behind the offset in %s mode, but not at other writes',
+    async (mode) => {
+      await using db = await createDatabase()
+      const rowsOf = (ids: readonly number[]) =>
+        ids.map((id) => `(${id}, '2024-01-01 00:00:00.${String(id).padStart(6, '0')}')`)
+      const insert = (...ids: number[]) => db.sql(`INSERT INTO t VALUES ${rowsOf(ids)}`)
+      await db.sql(timedTable)
+      await insert(...range(11_000), 20_000)
+      const config = { ...byTimestamp, mode, 'incrementing.column.name': 'id' }
+      const source = db.jdbcSource({ ...config, 'batch.max.rows': '1000' })
+      const readThrough = async (id: number) => {
+        while (!idsOf(await readTransaction(source)).includes(id));
+      }
+      // A task checks at its start.
+      for (const id of [20_001, 20_002]) {
+        await insert(id)
+        await readThrough(id - 1)
+        await source.stop()
+        await db.sql(`DELETE FROM t WHERE id = ${id - 10_000}`)
+      }
+      await readThrough(20_002)
+      await source.stop()
+      await insert(15_000)
+      await expect(source.read(1)).rejects.toThrow(/has 1 more rows .* behind the offset/)
+    },
+  )
+
+  it('fails if a restore takes the ids back, but not if the newest rows are deleted', async () => {
+    await using db = await createDatabase()
+    await db.sql(`${createTable('t')}; INSERT INTO t (n) VALUES (1), (2), (3)`)
+    const source = db.jdbcSource({ mode: 'incrementing' })
+    const readThrough = async (id: number) => {
+      while (!idsOf(await readTransaction(source)).includes(id));
+      await source.stop()
+    }
+    await readThrough(3)
+    await db.sql('DELETE FROM t WHERE id > 1; INSERT INTO t (n) VALUES (4)')
+    await readThrough(4)
+    await db.sql('DELETE FROM t WHERE id > 1')
+    await readTransaction(source)
+    await source.stop()
+    await db.sql(`${restartIds(2)}; INSERT INTO t (n) VALUES (5)`)
+    await expect(source.read(1)).rejects.toThrow('have gone back to 2, behind the offset 4')
+    await source.stop()
+    const partition = { protocol: '1', table: `${db.dialect.namespace}.t` }
+    source.setOffset(partition, { ...source.offset(partition), incrementing: 1 })
+    expect((await source.read(1)).map(rowOf)).toMatchObject([{ id: 2, n: 5 }])
   })
 
   it('skips the rows up to timestamp.initial', async () => {
@@ -202,7 +289,7 @@ export function pollingScenarios(
     await db.sql('INSERT INTO a VALUES (9007199254740993)')
     expect(await source.read(1)).toMatchObject([{ topic: 'joined' }])
     await readTransaction(source)
-    expect(source.offset({ query: 'query' })).toEqual({ incrementing: 2n ** 53n + 1n })
+    expect(source.offset({ query: 'query' })).toMatchObject({ incrementing: 2n ** 53n + 1n })
     const bulk = db.jdbcSource({ ...config, mode: 'bulk' })
     for (const _ of range(2)) expect(await readTransaction(bulk)).toHaveLength(3)
   })

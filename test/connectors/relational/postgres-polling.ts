@@ -5,7 +5,11 @@ import type { TestDatabase } from './test-database.ts'
 const createTable = (name: string) =>
   `CREATE TABLE ${name} (id serial PRIMARY KEY, ts timestamptz NOT NULL DEFAULT now(), n int)`
 
-export const postgresDialect = { createTable, localTimestamp: 'timestamp' }
+export const postgresDialect = {
+  createTable,
+  localTimestamp: 'timestamp',
+  restartIds: (id: number) => `ALTER SEQUENCE t_id_seq RESTART ${id}`,
+}
 
 export function postgresPolling(createDatabase: () => Promise<TestDatabase>): void {
   it('waits, without privileges, for an id that is drawn before an xid and then prepared', async () => {
@@ -66,8 +70,10 @@ export function postgresPolling(createDatabase: () => Promise<TestDatabase>): vo
         '12345678901234567890.123456789',
       ],
       ['date', "'1969-12-31'", 'date', '1969-12-31'],
-      ['timetz', "'01:02:03.5+02'", 'time', '23:02:03.5'],
-      ['timestamptz', "'1969-12-31 23:59:59.9999+00'", 'timestamp', '1969-12-31T23:59:59.999Z'],
+      ['timetz(3)', "'01:02:03.5+02'", 'time', '23:02:03.5'],
+      ['timetz', "'02:00:01.000001+02'", 'int64', '1000001'],
+      ['timestamptz(3)', "'1969-12-31 23:59:59.999+00'", 'timestamp', '1969-12-31T23:59:59.999Z'],
+      ['timestamptz', "'1969-12-31 23:59:59.9999+00'", 'int64', '-100'],
       ['bytea', "'\\x00ff'", 'bytes', '00ff'],
       ['jsonb', `'{"a": 12345678901234567890.0}'`, 'string', '{"a": 12345678901234567890.0}'],
       ['int[]', "'{1,NULL}'", 'string', '{1,NULL}'],
@@ -83,6 +89,11 @@ export function postgresPolling(createDatabase: () => Promise<TestDatabase>): vo
         ['timestamp', "'1970-01-01 00:00:01.000001'", 'int64', '1000001000'],
       ],
       { 'numeric.mapping': 'best_fit', 'timestamp.granularity': 'nanos_long' },
+    )
+    await expectValues(
+      db,
+      [['timestamp', "'1969-12-31 23:59:59.9999'", 'timestamp', '1969-12-31T23:59:59.999Z']],
+      { 'timestamp.granularity': 'connect_logical' },
     )
     await expect(expectValues(db, [['numeric', '1.5', '', '']])).rejects.toThrow(
       'Cannot convert column c0 of public.t: 1.5 is not a decimal of scale 0',

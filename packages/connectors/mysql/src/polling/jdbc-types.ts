@@ -75,11 +75,11 @@ function mappingOf(config: PollingConfig, field: mysql.FieldPacket, isUnsigned: 
     case Types.DATE:
       return { type: jdbcDateType }
     case Types.TIME:
-      return { type: jdbcTimeType }
+      return { type: jdbcTimeType(config, decimals) }
     case Types.DATETIME:
-      return { type: jdbcTimestampType(config, config['db.timezone']), kind: 'local' }
+      return { type: jdbcTimestampType(config, config['db.timezone'], decimals), kind: 'local' }
     case Types.TIMESTAMP:
-      return { type: jdbcTimestampType(config, 'UTC'), kind: 'instant' }
+      return { type: jdbcTimestampType(config, 'UTC', decimals), kind: 'instant' }
     case Types.JSON:
       return { type: string }
     default:

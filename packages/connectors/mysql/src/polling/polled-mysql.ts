@@ -8,6 +8,7 @@ import {
 } from '@naru/relational'
 import type { QueryOptions } from 'mysql2'
 import { type ConnectionSettings, noTimeout, quote, Session } from '../connection.ts'
+import { privilegeErrors } from '../errors.ts'
 import { streamRows } from '../query-stream.ts'
 import { jdbcColumn } from './jdbc-types.ts'
 import { checkVisibility, readOnlyMark, transactionBarrier } from './transaction-barrier.ts'
@@ -26,6 +27,10 @@ function textQuery(sql: string): QueryOptions {
     rowsAsArray: true,
     typeCast: (field) => field.string('utf8'),
   }
+}
+
+function ifDenied(error: { errno: number }): undefined {
+  if (!privilegeErrors.includes(error.errno)) throw error
 }
 
 export async function openPolledDatabase(
@@ -60,6 +65,12 @@ export async function openPolledDatabase(
       return Number((await query('SELECT FLOOR(UNIX_TIMESTAMP(NOW(3)) * 1000) AS ms'))[0]?.['ms'])
     },
     barrier: () => transactionBarrier(query),
+    async lastId(from) {
+      // Unlike the information schema, this is never cached. It omits a counter of 1.
+      const sql = (await query(`SHOW CREATE TABLE ${from}`).catch(ifDenied))?.[0]?.['Create Table']
+      const options = /^\) ENGINE=\w+(?: AUTO_INCREMENT=(\d+))?/m.exec(sql ?? '')
+      return options === null ? undefined : BigInt(options[1] ?? 1) - 1n
+    },
     quote,
   }
 }

@@ -7,6 +7,7 @@ import {
   jdbcTimestampType,
   jdbcTimeType,
   type PolledColumn,
+  type PolledType,
   type PollingConfig,
   primitiveTypes,
 } from '@naru/relational'
@@ -32,8 +33,6 @@ const fixedTypes = new Map<number, ColumnType>([
   [builtins.FLOAT8, primitiveTypes.float64],
   [builtins.MONEY, via(exactDoubleType, (text) => text.replace(/[$,]/g, ''))],
   [builtins.DATE, jdbcDateType],
-  [builtins.TIME, jdbcTimeType],
-  [builtins.TIMETZ, via(jdbcTimeType, (text) => String(zonedTime.convert(text)).slice(0, -1))],
   [
     builtins.BYTEA,
     { schema: { type: 'bytes' }, convert: (hex) => Buffer.from(hex.slice(2), 'hex') },
@@ -47,6 +46,7 @@ export function jdbcColumnType(
 ): Pick<PolledColumn, 'type' | 'kind'> {
   const integer = integerTypes.get(oid)
   if (integer !== undefined) return { type: integer, kind: 'integer' }
+  const digits = modifier < 0 ? 6 : modifier
   switch (oid) {
     case builtins.NUMERIC: {
       if (modifier < 0) return { type: jdbcNumericType(config, undefined, 0), kind: 'other' }
@@ -55,10 +55,16 @@ export function jdbcColumnType(
       const kind = scale <= 0 ? 'integer' : 'other'
       return { type: jdbcNumericType(config, precision, scale), kind }
     }
+    case builtins.TIME:
+      return { type: jdbcTimeType(config, digits), kind: 'other' }
+    case builtins.TIMETZ: {
+      const inUtc = (text: string) => String(zonedTime.convert(text)).slice(0, -1)
+      return { type: via(jdbcTimeType(config, digits), inUtc), kind: 'other' }
+    }
     case builtins.TIMESTAMP:
-      return { type: jdbcTimestampType(config, config['db.timezone']), kind: 'local' }
+      return { type: jdbcTimestampType(config, config['db.timezone'], digits), kind: 'local' }
     case builtins.TIMESTAMPTZ:
-      return { type: jdbcTimestampType(config, 'UTC'), kind: 'instant' }
+      return { type: jdbcTimestampType(config, 'UTC', digits), kind: 'instant' }
     default: {
       const isFlag = oid === builtins.BIT && modifier === 1
       return {
@@ -69,6 +75,11 @@ export function jdbcColumnType(
   }
 }
 
-function via({ schema, convert }: ColumnType, prepare: (text: string) => string): ColumnType {
-  return { schema, convert: (text) => convert(prepare(text)) }
+function via(type: PolledType, prepare: (text: string) => string): PolledType {
+  const { schema, convert, precise } = type
+  return {
+    schema,
+    convert: (text) => convert(prepare(text)),
+    ...(precise && { precise: via(precise, prepare) }),
+  }
 }

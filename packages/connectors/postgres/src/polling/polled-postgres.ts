@@ -44,6 +44,9 @@ const attributesQuery = `
   LEFT JOIN pg_attribute ON attrelid = relation AND attnum = number
   ORDER BY position`
 
+const readableSequenceQuery = `
+  SELECT name FROM pg_get_serial_sequence($1, $2) name WHERE has_sequence_privilege(name, 'SELECT')`
+
 export async function openPolledDatabase(
   context: PollingContext,
   { currentSchema, ...settings }: ConnectionSettings & { currentSchema: string },
@@ -92,6 +95,13 @@ export async function openPolledDatabase(
       )
     },
     barrier: () => transactionBarrier(query, config.mode !== 'incrementing'),
+    async lastId(from, column) {
+      const [sequence] = (await query(readableSequenceQuery, [from, column])).rows
+      if (sequence === undefined) return undefined
+      const select = `SELECT last_value::text AS id, is_called FROM ${sequence.name}`
+      const [{ id, is_called: isUsed }] = (await query(select)).rows
+      return BigInt(id) - (isUsed ? 0n : 1n)
+    },
     quote: pg.escapeIdentifier,
   }
 }

@@ -1,8 +1,9 @@
 /** Confluent's mapping of the SQL types that its dialects have in common. */
 import { DataError } from '@naru/connect-api'
-import { Decimal, fromEpochDays, fromMillisOfDay, Temporal } from '@naru/data'
+import { Decimal, fromEpochDays, fromMillisOfDay, Temporal, type Value } from '@naru/data'
 import { type ColumnType, primitiveTypes } from '../capture/column-types.ts'
 import { parseTime } from '../capture/temporal-types.ts'
+import type { PolledType } from './polled-database.ts'
 import type { PollingConfig } from './polling-config.ts'
 import { formatTimestamp, parseTimestamp } from './timestamps.ts'
 
@@ -16,23 +17,54 @@ export const jdbcDateType: ColumnType = {
   convert: (text) => fromEpochDays(Number(parseTimestamp(text, 'UTC') / 1000n) / msPerDay),
 }
 
-export const jdbcTimeType: ColumnType = {
-  schema: { type: 'time' },
-  convert(text) {
-    const micros = parseTime(text)
-    if (micros < 0 || micros >= msPerDay * 1000) throw new DataError(`${text} is not a time of day`)
-    return fromMillisOfDay(Math.floor(micros / 1000))
-  },
+/** `precision` is the number of fractional digits that the column can have. */
+export function jdbcTimeType(config: PollingConfig, precision: number): PolledType {
+  const micros = (text: string) => {
+    const count = parseTime(text)
+    if (count < 0 || count >= msPerDay * 1000) throw new DataError(`${text} is not a time of day`)
+    return BigInt(count)
+  }
+  return inMillis(config, precision, { type: 'time', micros, ofMillis: fromMillisOfDay })
+}
+
+interface TimeKind {
+  readonly type: 'time' | 'timestamp'
+  micros(text: string): bigint
+  ofMillis(millis: number): Value
+}
+
+/** Connect's own type, which drops microseconds only if the config asks for it by name. */
+function inMillis(
+  config: PollingConfig,
+  precision: number,
+  { type, micros, ofMillis }: TimeKind,
+): PolledType {
+  const mayDrop = config['timestamp.granularity'] === 'connect_logical'
+  const convert = (text: string) => {
+    const count = micros(text)
+    if (mayDrop || count % 1000n === 0n)
+      return ofMillis(Number((count < 0n ? count - 999n : count) / 1000n))
+    throw new DataError(`${text} has microseconds, but the topic's schema has milliseconds`, {
+      hint: 'To drop them, set timestamp.granularity=connect_logical. To carry them, use a new topic.prefix, and reset the offsets.',
+    })
+  }
+  if (mayDrop || precision <= 3) return { schema: { type }, convert }
+  const name = `io.debezium.time.${type === 'time' ? 'MicroTime' : 'MicroTimestamp'}`
+  const precise: ColumnType = { schema: { type: 'int64', name, version: 1 }, convert: micros }
+  return { schema: { type }, convert, precise }
 }
 
 /** `zone` is the time zone of the column's text. */
-export function jdbcTimestampType(config: PollingConfig, zone: string): ColumnType {
+export function jdbcTimestampType(
+  config: PollingConfig,
+  zone: string,
+  precision: number,
+): PolledType {
   const granularity = config['timestamp.granularity']
   const micros = (text: string) => parseTimestamp(text, zone)
-  if (granularity === 'connect_logical') {
-    const millis = (value: bigint) => Number((value < 0n ? value - 999n : value) / 1000n)
-    const convert = (text: string) => Temporal.Instant.fromEpochMilliseconds(millis(micros(text)))
-    return { schema: { type: 'timestamp' }, convert }
+  if (granularity === '' || granularity === 'connect_logical') {
+    const ofMillis = (millis: number) => Temporal.Instant.fromEpochMilliseconds(millis)
+    return inMillis(config, precision, { type: 'timestamp', micros, ofMillis })
   }
   const isNanos = granularity.startsWith('nanos')
   if (granularity.endsWith('iso_datetime_string')) {

@@ -9,6 +9,8 @@ import { remainderOfSecond } from './timestamps.ts'
 const clockMarginMs = 250
 const barrierIntervalMs = 100
 const warningIntervalMs = 30_000
+/** The checks for rows behind the offsets pause this many times as long as they take. */
+const checkPauseFactor = 50
 
 /** Runs a JDBC source task. `explain` turns a driver's error into a `ConnectError`. */
 export async function* pollTables(
@@ -38,6 +40,7 @@ class Poller {
   readonly #database: PolledDatabase
   #tables = new Map<string, PolledTable>()
   #discoveryDueMs = 0
+  #checkDueMs = 0
 
   constructor(context: PollingContext, database: PolledDatabase) {
     this.#context = context
@@ -47,6 +50,7 @@ class Poller {
   async *poll(): AsyncGenerator<SourceBatch> {
     const { clock, config } = this.#context
     if (clock.monotonic() >= this.#discoveryDueMs) yield* this.#discover()
+    if (waitsForTransactions(config) && clock.monotonic() >= this.#checkDueMs) yield* this.#check()
     const limits = new Map<PolledTable, string | undefined>()
     const delayMs = Math.max(config['timestamp.delay.interval.ms'], clockMarginMs)
     const cutoffMs = (await this.#database.now()) - delayMs
@@ -58,6 +62,15 @@ class Poller {
       await this.#awaitSecond(limits.values())
     if (limits.size > 0 && waitsForTransactions(config)) yield* this.#awaitTransactions()
     for (const [table, limit] of limits) yield* table.read(limit)
+  }
+
+  async *#check(): AsyncGenerator<SourceBatch> {
+    const { clock } = this.#context
+    const startMs = clock.monotonic()
+    const batches: SourceBatch[] = []
+    for (const table of this.#tables.values()) batches.push(...(await table.check()))
+    this.#checkDueMs = startMs + checkPauseFactor * (clock.monotonic() - startMs)
+    yield* batches
   }
 
   async *#discover(): AsyncGenerator<SourceBatch> {

@@ -11,11 +11,16 @@ export interface ListedTable {
   readonly isInScope: boolean
 }
 
+export interface PolledType extends ColumnType {
+  /** Carries the microseconds that this type rejects (time-precision.ts). */
+  readonly precise?: ColumnType
+}
+
 export interface PolledColumn {
   readonly name: string
   /** Selects the column in a form that `type` converts without loss. */
   readonly expression: string
-  readonly type: ColumnType
+  readonly type: PolledType
   readonly optional: boolean
   /** How the column can order rows. A `local` time is in `db.timezone`, an `instant` in UTC. */
   readonly kind: 'integer' | 'local' | 'instant' | 'other'
@@ -43,5 +48,7 @@ export interface PolledDatabase {
    * timestamp mode a current time, that it drew before this call.
    */
   barrier(): Promise<Barrier>
+  /** The highest id that a table's generator has given out. Undefined if that is not visible. */
+  lastId(from: string, column: string): Promise<bigint | undefined>
   quote(identifier: string): string
 }

@@ -7,16 +7,22 @@ import {
 } from '@naru/connect-api'
 import { type DataSchema, nullData, type Value } from '@naru/data'
 import type { PolledColumn, PolledDatabase, TextRow } from './polled-database.ts'
-import type { PollingContext } from './polling-config.ts'
+import { type PollingContext, waitsForTransactions } from './polling-config.ts'
+import { RecentRows } from './recent-rows.ts'
 import { type RowKey, RowOrder } from './row-order.ts'
 import type { Selection } from './table-selection.ts'
+import { preciseHeader, preciseOffset, usesPreciseTypes } from './time-precision.ts'
 
 /** Reads one table, view or query, and tracks its offset. */
 export class PolledTable {
   readonly #context: PollingContext
   readonly #database: PolledDatabase
   readonly #selection: Selection
+  readonly #recent: RecentRows
   #order: RowOrder | undefined
+  /** The column of the ids that order the rows, if the database generates them. */
+  #generated: string | undefined
+  #isPrecise = false
   /** The last row that was read. */
   #after: RowKey = {}
 
@@ -24,16 +30,19 @@ export class PolledTable {
     this.#context = context
     this.#database = database
     this.#selection = selection
+    this.#recent = new RecentRows(database, selection)
   }
 
-  /** Loads the offset of an incremental mode, and stores `timestamp.initial` if there is none. */
+  /** Loads the offset, and stores `timestamp.initial` if there is none. */
   async *start(): AsyncGenerator<SourceBatch> {
     const { config } = this.#context
-    if (config.mode === 'bulk') return
-    const { name, partitions } = this.#selection
-    const order = new RowOrder(config, name, await this.#describe())
+    const { name, topic, partitions } = this.#selection
+    const columns = await this.#describe()
     let offset: SourcePosition | undefined
     for (const partition of partitions) offset ??= await this.#context.offset(partition)
+    this.#isPrecise = await usesPreciseTypes(this.#context, topic, columns, offset)
+    if (config.mode === 'bulk') return
+    const order = new RowOrder(config, name, columns)
     const initial = config['timestamp.initial']
     if (initial !== '' && order.hasTimestamp && offset?.['timestamp'] === undefined) {
       offset = { timestamp: initial === '-1' ? await this.#database.now() : Number(initial) }
@@ -42,6 +51,43 @@ export class PolledTable {
     }
     this.#after = order.keyAt(offset ?? {})
     this.#order = order
+    const id = config.query === '' ? columns[order.idColumn ?? -1] : undefined
+    this.#generated = id?.generated && id.name
+    if (waitsForTransactions(config)) this.#recent.restore(order, this.#after, offset ?? {})
+  }
+
+  /**
+   * Reports the rows that are behind the offset, or that the database will put there. Returns a
+   * batch if the offset has changed.
+   */
+  async check(): Promise<SourceBatch[]> {
+    const [order, after] = [this.#order, this.#after]
+    if (order?.firstOf(after) === undefined) return []
+    await this.#checkGenerator(order)
+    const before = this.#offsetOf(order, after)
+    const error = await this.#recent.check(order, after)
+    if (error !== undefined) this.#context.reportError(error)
+    const offset = this.#offsetOf(order, after)
+    return offset?.['recent'] === before?.['recent'] ? [] : [this.#batch([], offset)]
+  }
+
+  /** A restore takes the rows and their generator back, whereas a delete leaves the generator. */
+  async #checkGenerator(order: RowOrder): Promise<void> {
+    if (this.#generated === undefined) return
+    const { name, from } = this.#selection
+    const offset = BigInt(order.firstOf(this.#after) ?? 0)
+    const select = `SELECT MAX(${order.terms[0]}) FROM ${from}`
+    const highest = (await this.#database.query(select))[0]?.[0] ?? undefined
+    if (highest !== undefined && BigInt(highest) >= offset) return
+    const last = await this.#database.lastId(from, this.#generated)
+    // A generator that is behind the rows is not in use.
+    if (last === undefined || last >= offset || last < BigInt(highest ?? last)) return
+    throw new ConnectError(
+      `The ids of ${name} have gone back to ${last}, behind the offset ${offset}`,
+      {
+        hint: 'The table was restored or emptied, and its new rows would be missed. Stop the connector, and set its offset back to the last id that the table has kept.',
+      },
+    )
   }
 
   /** Returns how far to read next, or undefined if no new row is older than `cutoffMs`. */
@@ -78,6 +124,8 @@ export class PolledTable {
     convert: (rows: readonly TextRow[]) => ConnectRecord[],
   ): AsyncGenerator<SourceBatch> {
     let last: RowKey | undefined
+    /** The rows since the last offset. */
+    let count = 0
     for await (const rows of batches) {
       const final = rows.at(-1)
       if (final === undefined) continue
@@ -85,17 +133,27 @@ export class PolledTable {
       const end = rows.findLastIndex((row) => !isSameKey(order.keyOf(row), key)) + 1
       const complete = end > 0 ? order.keyOf(rows[end - 1] as TextRow) : last
       if (complete !== undefined && !isSameKey(complete, key)) {
-        yield this.#batch(convert(rows.slice(0, end)), order.offsetOf(complete))
+        this.#recent.add(count + end)
+        count = 0
+        yield this.#batch(convert(rows.slice(0, end)), this.#offsetOf(order, complete))
       }
+      count += rows.length - end
       yield { records: convert(rows.slice(end)) }
       last = key
     }
     if (last === undefined) return
     this.#after = last
-    yield this.#batch([], order.offsetOf(last))
+    this.#recent.add(count)
+    yield this.#batch([], this.#offsetOf(order, last))
   }
 
-  #batch(records: ConnectRecord[], offset: SourcePosition | undefined): SourceBatch {
+  #offsetOf(order: RowOrder, key: RowKey): SourcePosition | undefined {
+    const offset = order.offsetOf(key)
+    return offset && { ...offset, ...this.#recent.offsetAt(order, key) }
+  }
+
+  #batch(records: ConnectRecord[], position: SourcePosition | undefined): SourceBatch {
+    const offset = position && { ...position, ...(this.#isPrecise && preciseOffset) }
     return { records, offsets: offset && [{ partition: this.#selection.partitions[0], offset }] }
   }
 
@@ -107,7 +165,12 @@ export class PolledTable {
     throw new ConnectError(`The query has two columns named ${repeated}`, { hint: 'Rename one.' })
   }
 
-  #converter(columns: readonly PolledColumn[]): (rows: readonly TextRow[]) => ConnectRecord[] {
+  #converter(described: readonly PolledColumn[]): (rows: readonly TextRow[]) => ConnectRecord[] {
+    const isPrecise = this.#isPrecise && described.some(({ type }) => type.precise)
+    const columns = described.map((column) =>
+      isPrecise ? { ...column, type: column.type.precise ?? column.type } : column,
+    )
+    const headers = isPrecise ? [preciseHeader] : []
     const { name: table, schemaName, topic } = this.#selection
     const fields = columns.map(({ name, type, optional }) => ({
       name,
@@ -131,7 +194,8 @@ export class PolledTable {
       rows.flatMap((row) => {
         try {
           const entries = columns.map((column, index) => entryOf(column, row[index] ?? null))
-          return { topic, key: nullData, value: { schema, value: Object.fromEntries(entries) } }
+          const value = { schema, value: Object.fromEntries(entries) }
+          return { topic, key: nullData, value, headers }
         } catch (error) {
           this.#context.reportError(error as DataError)
           return []

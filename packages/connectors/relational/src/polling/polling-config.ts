@@ -83,7 +83,7 @@ export const pollingKeys = {
     default: 'wait',
     oneOf: ['wait', 'ignore'],
     documentation:
-      '`ignore` does not wait for open transactions, and misses rows that commit late.',
+      '`ignore` neither waits for open transactions nor checks for rows behind the offset, and misses rows that commit late.',
   },
   'timestamp.delay.interval.ms': {
     type: 'long',
@@ -110,8 +110,9 @@ export const pollingKeys = {
   },
   'timestamp.granularity': {
     type: 'string',
-    default: 'connect_logical',
+    default: '',
     oneOf: [
+      '',
       'connect_logical',
       'micros_long',
       'micros_string',
@@ -121,7 +122,8 @@ export const pollingKeys = {
       'nanos_iso_datetime_string',
     ],
     isCaseInsensitive: true,
-    documentation: 'The representation of timestamps. `connect_logical` drops microseconds.',
+    documentation:
+      "The representation of timestamps. `connect_logical` drops microseconds. Default: by the column's [precision](#microseconds).",
   },
   'numeric.mapping': {
     type: 'string',

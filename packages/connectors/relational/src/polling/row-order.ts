@@ -14,7 +14,7 @@ export class RowOrder {
   readonly #timestamps: readonly number[]
   readonly #incrementing: number | undefined
   /** The sort expressions: the timestamp, the incrementing column, or both. */
-  readonly #terms: readonly string[]
+  readonly terms: readonly string[]
   readonly #zone: string
 
   /** @throws ConnectError if the columns cannot order the rows of `table`. */
@@ -35,7 +35,7 @@ export class RowOrder {
     }
     this.#timestamps = timestamps.map((column) => columns.indexOf(column))
     this.#incrementing = incrementing.map((column) => columns.indexOf(column))[0]
-    this.#terms = groups.map((group) => {
+    this.terms = groups.map((group) => {
       const list = group.map(({ expression }) => expression).join(', ')
       return group.length === 1 ? list : `COALESCE(${list})`
     })
@@ -44,6 +44,16 @@ export class RowOrder {
 
   get hasTimestamp(): boolean {
     return this.#timestamps.length > 0
+  }
+
+  /** The index of the column whose ids alone order the rows, if there is one. */
+  get idColumn(): number | undefined {
+    return this.hasTimestamp ? undefined : this.#incrementing
+  }
+
+  /** The value of the first sort expression. */
+  firstOf({ timestamp, incrementing }: RowKey): string | undefined {
+    return this.hasTimestamp ? timestamp : incrementing
   }
 
   keyOf(row: TextRow): RowKey {
@@ -60,15 +70,31 @@ export class RowOrder {
   selectLimit(from: string, after: RowKey, cutoffMs: number): string {
     const conditions = this.#follows(after)
     if (this.hasTimestamp) {
-      conditions.push(`${this.#terms[0]} < '${lowestFutureTimestamp(cutoffMs, this.#zone)}'`)
+      conditions.push(`${this.terms[0]} < '${lowestFutureTimestamp(cutoffMs, this.#zone)}'`)
     }
-    return `SELECT MAX(${this.#terms[0]}) FROM ${from} WHERE ${conditions.join(' AND ')}`
+    return `SELECT MAX(${this.terms[0]}) FROM ${from} WHERE ${conditions.join(' AND ')}`
   }
 
   /** The clauses that select the rows that follow `after`, up to a result of `selectLimit`. */
   range(after: RowKey, limit: string): string {
-    const conditions = [...this.#follows(after), `${this.#terms[0]} <= ${literal(limit)}`]
-    return `WHERE ${conditions.join(' AND ')} ORDER BY ${this.#terms.join(', ')}`
+    const conditions = [...this.#follows(after), `${this.terms[0]} <= ${literal(limit)}`]
+    return `WHERE ${conditions.join(' AND ')} ORDER BY ${this.terms.join(', ')}`
+  }
+
+  /** Selects the first sort expression of the row that lies `count` rows before `after`. */
+  selectFloor(from: string, after: RowKey, count: number): string {
+    const [first] = this.terms
+    return `SELECT ${first} FROM ${from} WHERE ${this.#reaches(after)}
+      ORDER BY ${first} DESC LIMIT 1 OFFSET ${count}`
+  }
+
+  /** Selects the number of rows from each result of `selectFloor` up to `after`. */
+  selectCounts(from: string, after: RowKey, floors: readonly (string | undefined)[]): string {
+    const counts = floors.map((floor) => {
+      const bound = floor === undefined ? '' : ` AND ${this.terms[0]} >= ${literal(floor)}`
+      return `(SELECT COUNT(*) FROM ${from} WHERE ${this.#reaches(after)}${bound})`
+    })
+    return `SELECT ${counts.join(', ')}`
   }
 
   /** Undefined for a timestamp that is no point in time, such as `-infinity` or a zero date. */
@@ -109,10 +135,17 @@ export class RowOrder {
     return { incrementing, timestamp: isCurrent ? text : formatTimestamp(micros, this.#zone) }
   }
 
-  #follows({ timestamp, incrementing }: RowKey): string[] {
-    const [first, second] = this.#terms
-    const conditions = this.#terms.map((term) => `${term} IS NOT NULL`)
-    const value = this.hasTimestamp ? timestamp : incrementing
+  /** The condition for the rows that a read up to `after` has passed. */
+  #reaches(after: RowKey): string {
+    const bound = `${this.terms[0]} <= ${literal(this.firstOf(after) ?? '')}`
+    const known = this.terms.map((term) => `${term} IS NOT NULL`)
+    return [...known, bound, `NOT (${this.#follows(after).join(' AND ')})`].join(' AND ')
+  }
+
+  #follows(after: RowKey): string[] {
+    const [first, second] = this.terms
+    const conditions = this.terms.map((term) => `${term} IS NOT NULL`)
+    const [value, { incrementing }] = [this.firstOf(after), after]
     if (value === undefined) return conditions
     const exceeds = `${first} > ${literal(value)}`
     if (second === undefined || incrementing === undefined) return [...conditions, exceeds]
