@@ -3,6 +3,8 @@ import type { ConnectRecord } from '@naru/connect-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { startMariaDb } from '../servers/mariadb.ts'
 import { cascadeScenarios } from './mysql-cascades.ts'
+import { historyScenarios } from './mysql-history.ts'
+import { filterScenarios, hiddenParentScenarios, ignoreOption } from './mysql-unlogged.ts'
 import { replicaConfig } from './sink-scenarios.ts'
 import { snapshotScenarios } from './snapshot-scenarios.ts'
 import { createMySqlDatabase, eventOf, readSnapshot, summarize } from './test-database.ts'
@@ -10,7 +12,7 @@ import { checkVerification } from './verification.ts'
 
 let server: Awaited<ReturnType<typeof startMariaDb>>
 beforeAll(async () => {
-  server = await startMariaDb()
+  server = await startMariaDb([ignoreOption])
 })
 afterAll(() => server?.[Symbol.asyncDispose]())
 
@@ -157,3 +159,8 @@ it.each([
 
 snapshotScenarios(createDatabase)
 describe('with foreign keys', () => cascadeScenarios(createDatabase))
+describe('with unlogged changes', () => {
+  filterScenarios(createDatabase)
+  hiddenParentScenarios(createDatabase, { hasFilter: true })
+})
+describe('in another history', () => historyScenarios(createDatabase, 'MariaDB'))

@@ -122,6 +122,26 @@ async function start(db: TestDatabase) {
   }
 }
 
+/** From 9.6 on, MySQL logs the rows that actions change. */
+export function loggedCascadeScenarios(createDatabase: () => Promise<TestDatabase>): void {
+  it('needs no reload for logged actions, even from while it was stopped', async () => {
+    await using db = await createDatabase()
+    const { source, reloads, write, snapshot, catchUp, settle, check } = await start(db)
+    await write(0, 40)
+    await snapshot()
+    for (const seed of range(8)) {
+      await write(seed, 25)
+      await catchUp()
+      await check()
+      await source.commit()
+      if (seed % 2 === 0) await source.stop()
+    }
+    await settle()
+    await check()
+    expect(reloads).toEqual([])
+  })
+}
+
 export function cascadeScenarios(createDatabase: () => Promise<TestDatabase>): void {
   it('sends the changes that foreign keys make, without a reload', async () => {
     await using db = await createDatabase()

@@ -12,14 +12,17 @@ import { loadScenarios } from './load-scenarios.ts'
 import { migrationScenarios, mysqlMigrations } from './migration-scenarios.ts'
 import { binlogScenarios } from './mysql-binlog.ts'
 import { cascadeScenarios } from './mysql-cascades.ts'
+import { disableGtids, historyScenarios } from './mysql-history.ts'
 import { mysqlDialect, mysqlPolling } from './mysql-polling.ts'
 import { mysqlSignalDialect, mysqlSignals } from './mysql-signals.ts'
+import { hiddenParentScenarios } from './mysql-unlogged.ts'
 import { valueScenarios } from './mysql-values.ts'
 import { pollingScenarios } from './polling-scenarios.ts'
 import { signalScenarios } from './signal-scenarios.ts'
 import { replicaConfig, sinkScenarios } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
 import {
+  type Config,
   createMySqlDatabase,
   eventOf,
   insertIds,
@@ -49,6 +52,8 @@ const types: readonly (readonly [string, string, Value])[] = [
   ['int unsigned', '4294967295', 4_294_967_295n],
   ['bigint', '-9223372036854775808', -9_223_372_036_854_775_808n],
   ['bigint unsigned', '9223372036854775807', 9_223_372_036_854_775_807n],
+  ['mediumint unsigned', '16777215', 16_777_215],
+  ['int(12) zerofill', '4294967295', 4_294_967_295n],
   ['float', '1.2345678', 1.2345678],
   ['float', '0', 0],
   ['double', '-0.1', -0.1],
@@ -91,9 +96,9 @@ const insertTypes = (id: number) =>
   `INSERT INTO t VALUES (${id}, ${types.map(([, value]) => value)})`
 
 /** Reads row 1 from a snapshot and row 2 from the binlog. */
-async function readBothWays(db: TestDatabase, insert: (id: number) => string) {
+async function readBothWays(db: TestDatabase, insert: (id: number) => string, config: Config = {}) {
   await db.sql(insert(1))
-  const source = db.source({ 'table.include.list': '.*\\.t' })
+  const source = db.source({ 'table.include.list': '.*\\.t', ...config })
   const snapshot = await readSnapshot(source)
   await db.sql(insert(2))
   return [...snapshot, ...(await source.read(1))]
@@ -110,18 +115,15 @@ async function purgeBinlog(db: TestDatabase): Promise<void> {
   })
 }
 
-async function disableGtids(db: TestDatabase): Promise<AsyncDisposable> {
-  const setModes = async (...modes: string[]) =>
-    void (await db.sql(modes.map((name) => `SET GLOBAL gtid_mode = ${name}`).join(';')))
-  await setModes('ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF')
-  return { [Symbol.asyncDispose]: () => setModes('OFF_PERMISSIVE', 'ON_PERMISSIVE', 'ON') }
-}
-
 describe('MySqlSource', () => {
   sourceScenarios(createDatabase)
   valueScenarios(createDatabase)
   binlogScenarios(createDatabase)
   describe('with foreign keys', () => cascadeScenarios(createDatabase))
+  describe('with unlogged changes', () => hiddenParentScenarios(createDatabase))
+  describe.each(['GTIDs', 'files'] as const)('in another history of %s', (kind) =>
+    historyScenarios(createDatabase, kind),
+  )
   migrationScenarios(createDatabase, mysqlMigrations)
 
   it('maps all common types alike in the snapshot and the binlog', async () => {
@@ -135,24 +137,49 @@ describe('MySqlSource', () => {
     expect(records[1]?.value.schema).toEqual(records[0]?.value.schema)
   })
 
-  it('maps geometries to WKB, and zero dates to null', async () => {
+  it('maps geometries to WKB', async () => {
     await using db = await createDatabase()
-    await db.sql(
-      'CREATE TABLE t (id int PRIMARY KEY, p point SRID 3857, m multipolygon, d datetime)',
-    )
+    await db.sql('CREATE TABLE t (id int PRIMARY KEY, p point SRID 3857, m multipolygon)')
     const shapes =
       "ST_GeomFromText('POINT(1 2)', 3857), ST_GeomFromText('MULTIPOLYGON(((0 0, 1 0, 1 1, 0 0)))')"
-    const records = await readBothWays(
-      db,
-      (id) => `INSERT IGNORE INTO t VALUES (${id}, ${shapes}, '0000-00-00')`,
-    )
+    const records = await readBothWays(db, (id) => `INSERT INTO t VALUES (${id}, ${shapes})`)
     const [wkb] = await db.sql('SELECT ST_AsBinary(p) AS p, ST_AsBinary(m) AS m FROM t')
     const after = {
       p: { x: 1, y: 2, wkb: wkb?.['p'], srid: 3857 },
       m: { wkb: wkb?.['m'], srid: null },
-      d: null,
     }
     expect(records.map(eventOf)).toMatchObject([{ after }, { after }])
+  })
+
+  it.each(['date', 'datetime NOT NULL', 'timestamp(3) NOT NULL DEFAULT 0'])(
+    'rejects the zero date of a %s, unless it is to be null',
+    async (type) => {
+      await using db = await createDatabase()
+      await db.sql(`SET sql_mode = ''; CREATE TABLE t (id int PRIMARY KEY, d ${type})`)
+      const following = db.source({ 'database.server.id': '7' })
+      await readSnapshot(following)
+      const insert = (id: number) => `INSERT INTO t VALUES (${id}, '0000-00-00')`
+      const config = { 'database.zeroDateTimeBehavior': 'CONVERT_TO_NULL' }
+      const records = await readBothWays(db, insert, config)
+      expect(records.map((record) => eventOf(record).after?.['d'])).toEqual([null, null])
+      for (const source of [following, db.source()])
+        await expect(source.read(1)).rejects.toThrow(/t\.d: 0000-00-00.* is not a date/)
+    },
+  )
+
+  it('carries the largest BIGINT UNSIGNED as a decimal, and never as an int64', async () => {
+    await using db = await createDatabase()
+    await db.sql('CREATE TABLE t (id int PRIMARY KEY, n bigint unsigned, j json)')
+    const following = db.source({ 'database.server.id': '7' })
+    await readSnapshot(following)
+    const max = `${2n ** 64n - 1n}`
+    const insert = (id: number) => `INSERT INTO t VALUES (${id}, ${max}, JSON_ARRAY(${max}))`
+    const records = await readBothWays(db, insert, { 'bigint.unsigned.handling.mode': 'precise' })
+    expect(records.map((record) => eventOf(record).after)).toEqual(
+      [1, 2].map((id) => ({ id, n: new Decimal(max), j: `[${max}]` })),
+    )
+    for (const source of [following, db.source()])
+      await expect(source.read(1)).rejects.toThrow(`${max} exceeds the range of int64`)
   })
 
   it.each([
@@ -172,7 +199,7 @@ describe('MySqlSource', () => {
       hint: expect.stringContaining(setting.split(' ')[0]!),
     })
     await source.commit()
-    expect(source.offset({ server: 'cdc' })).toEqual(offset)
+    expect(source.offset({ server: 'cdc' })).toEqual({ ...offset, mark: expect.any(String) })
   })
 
   it.each(['GTID', 'file position'])(

@@ -7,7 +7,8 @@ import { host, Server } from './server.ts'
 
 const credentials = { user: 'naru', password: 'naru-mariadb-secret' }
 
-export async function startMariaDb() {
+/** `more` are arguments of `mariadbd`. */
+export async function startMariaDb(more: readonly string[] = []) {
   const prefix = await fromDebian('mariadb-server-core', 'libaio1', 'liburing2', 'libnuma1')
   const env = { LD_LIBRARY_PATH: debianLibraries(prefix) }
   return Server.create('mariadb', { unprivileged: true, env }, async (server) => {
@@ -43,6 +44,7 @@ export async function startMariaDb() {
       '--log-bin=binlog',
       '--binlog-format=ROW',
       '--binlog-row-metadata=FULL',
+      ...more,
     ]
     await server.launch({
       commands: [[...mariadbd, ...options]],

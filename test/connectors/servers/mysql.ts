@@ -7,10 +7,25 @@ import { host, Server } from './server.ts'
 
 const credentials = { user: 'naru', password: 'naru-mysql-secret' }
 
-export const installMySql = () => fromConda('mysql-server=8.4.2')
+/** The long-term release, and the newest one. */
+export const mySqlVersions = { lts: '8.4.2', newest: '9.6.0' } as const
 
-export async function startMySql({ hasPerformanceSchema = false } = {}) {
-  const prefix = await installMySql()
+export const installMySql = (version: string = mySqlVersions.lts) =>
+  fromConda(`mysql-server=${version}`)
+
+interface MySqlOptions {
+  readonly hasPerformanceSchema?: boolean
+  readonly version?: string
+  /** More arguments of `mysqld`. */
+  readonly options?: readonly string[]
+}
+
+export async function startMySql({
+  hasPerformanceSchema = false,
+  version = mySqlVersions.lts,
+  options: more = [],
+}: MySqlOptions = {}) {
+  const prefix = await installMySql(version)
   return Server.create('mysql', { unprivileged: true }, async (server) => {
     const connection = { host, port: await server.reservePort(), ...credentials }
     const file = (name: string) => join(server.directory, name)
@@ -38,10 +53,12 @@ export async function startMySql({ hasPerformanceSchema = false } = {}) {
       `--port=${connection.port}`,
       `--socket=${file('socket')}`,
       '--mysqlx=OFF',
-      '--mysql-native-password=ON',
+      // MySQL 9 has no such plugin.
+      '--loose-mysql-native-password=ON',
       '--gtid-mode=ON',
       '--enforce-gtid-consistency=ON',
       '--binlog-row-metadata=FULL',
+      ...more,
     ]
     await server.launch({
       commands: [[...mysqld, ...options]],

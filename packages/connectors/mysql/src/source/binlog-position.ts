@@ -1,19 +1,34 @@
 import type { SourcePosition } from '@naru/connect-api'
 import type { Session } from '../connection.ts'
+import type { FilePosition } from './binlog/events.ts'
 
 /**
  * The end of a transaction. With `gtids`, it is valid on every server of the cluster. Otherwise, it
  * is valid only on the server `origin`: a replica has files of the same names with other contents.
+ * `mark` names the history that it belongs to (binlog-history.ts).
  */
-export type BinlogPosition = { file: string; pos: number; gtids?: string; origin?: string }
+export type BinlogPosition = {
+  file: string
+  pos: number
+  gtids?: string
+  origin?: string
+  mark?: string
+}
 
-export function binlogPosition({ file, pos, gtids, origin }: SourcePosition): BinlogPosition {
+export function binlogPosition({ file, pos, gtids, origin, mark }: SourcePosition): BinlogPosition {
   return {
     file: String(file),
     pos: Number(pos),
     ...(typeof gtids === 'string' && { gtids }),
     ...(typeof origin === 'string' && { origin }),
+    ...(typeof mark === 'string' && { mark }),
   }
+}
+
+/** The number that ends a file's name outgrows its six digits. */
+export function isBefore(a: FilePosition, b: FilePosition): boolean {
+  if (a.file === b.file) return a.pos < b.pos
+  return a.file.length === b.file.length ? a.file < b.file : a.file.length < b.file.length
 }
 
 /** MariaDB has no UUID, but the servers of a cluster must have different ids. */
@@ -22,15 +37,20 @@ export async function serverIdentity(session: Session): Promise<string> {
   return String(row?.['id'])
 }
 
-export async function currentPosition(session: Session): Promise<BinlogPosition> {
-  // MariaDB's GTIDs are not sets, so its offsets have only the file and the position.
-  const [mode] = session.isMariaDb ? [] : await session.query('SELECT @@gtid_mode AS gtid')
+export async function binlogStatus(session: Session): Promise<Record<string, string>> {
   const [status] = await session.query('SHOW BINARY LOG STATUS').catch((error) => {
     // The statement had another name before MySQL 8.2.
     if (error.code !== 'ER_PARSE_ERROR') throw error
     return session.query('SHOW MASTER STATUS')
   })
-  const { File: file = '', Position: pos = 0, Executed_Gtid_Set: gtids = '' } = status ?? {}
+  return status ?? {}
+}
+
+export async function currentPosition(session: Session): Promise<BinlogPosition> {
+  // MariaDB's GTIDs are not sets, so its offsets have only the file and the position.
+  const [mode] = session.isMariaDb ? [] : await session.query('SELECT @@gtid_mode AS gtid')
+  const status = await binlogStatus(session)
+  const { File: file = '', Position: pos = 0, Executed_Gtid_Set: gtids = '' } = status
   return binlogPosition({
     file,
     pos,
@@ -72,7 +92,7 @@ export async function findMissing(
 
 async function findMissingInFile(
   session: Session,
-  { file, pos, origin }: BinlogPosition,
+  { file, pos, origin, mark }: BinlogPosition,
 ): Promise<string | undefined> {
   const server = await serverIdentity(session)
   if (origin !== undefined && origin !== server)
@@ -82,8 +102,8 @@ async function findMissingInFile(
   if (Number(log['File_size']) < pos) return `Binlog file ${file} ends before position ${pos}`
   const end = await currentPosition(session)
   const isEnd = pos === Number(log['File_size']) || (file === end.file && pos === end.pos)
-  if (origin !== undefined || isEnd) return undefined
-  // An offset without an origin may be another server's.
+  if ((origin !== undefined && mark !== undefined) || isEnd) return undefined
+  // An offset that lacks either may be from another server or history.
   const show = 'SHOW BINLOG EVENTS IN ? FROM ? LIMIT 1'
   const [event] = await session.query(show, [file, pos]).catch((error) => {
     if (error.code !== 'ER_ERROR_WHEN_EXECUTING_COMMAND') throw error

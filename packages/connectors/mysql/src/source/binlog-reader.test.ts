@@ -33,7 +33,8 @@ function setUp(log: readonly object[], tables = ['t']) {
     yield events.slice(start, end)
   }
   const errors: Error[] = []
-  const context = { config, reportError: (error: Error) => errors.push(error) } as never
+  const clock = { monotonic: () => 0 }
+  const context = { config, clock, reportError: (error: Error) => errors.push(error) } as never
   const query = async (sql: string) =>
     sql.includes('BASE TABLE') ? tables.map((name) => ({ db: 'd', name })) : []
   const catalog = new Catalog(context, { query } as never)

@@ -30,15 +30,17 @@ import {
   tableVersionHeader,
   type Versions,
 } from '@naru/relational'
-import type {
-  BinlogEvent,
-  EventHeader,
-  FilePosition,
-  RowsEvent,
-  StatementEvent,
+import {
+  type BinlogEvent,
+  type EventHeader,
+  type FilePosition,
+  firstEventPos,
+  type RowsEvent,
+  type StatementEvent,
 } from './binlog/events.ts'
 import { GtidSet } from './binlog/gtid-set.ts'
 import { RowImages } from './binlog/rows.ts'
+import { markOf } from './binlog-history.ts'
 import { binlogPosition } from './binlog-position.ts'
 import type { Cascades } from './cascades/cascades.ts'
 import { DdlFollower } from './ddl-follower.ts'
@@ -114,6 +116,7 @@ export class BinlogReader {
         if (lookup !== undefined) await lookup
         if (this.#records.length >= maxRecords) yield this.#metadata.flush(this.#records)
       }
+      await this.#ddl.pollUnlogged(this.#context.clock.monotonic())
       if (this.#versions.unchecked.size > 0) await this.#check()
       yield this.#metadata.flush(this.#records)
       yield* this.#pollCascades()
@@ -170,8 +173,10 @@ export class BinlogReader {
         // The server has begun a new file. The offset follows at once, because the old file may be
         // purged before the next transaction. An offset with GTIDs does not depend on files.
         if (this.#gtids === undefined) this.#advance(event.next.file, event.next.pos)
+        if (event.next.pos === firstEventPos) this.#mark(event)
         break
       case 'gtid':
+        this.#mark(event)
         this.#transaction = { start: header, gtid: event.gtid }
         this.#hasBegun = false
         this.#capturedEvents = 0
@@ -346,8 +351,15 @@ export class BinlogReader {
     this.#position = { file, pos }
     const gtids = this.#gtids && { gtids: this.#gtids.toString() }
     const state = { ...this.#lookups.tables.state, ...this.#cascades.state }
-    const { origin } = this.#cursor.position
-    this.#cursor.advance({ file, pos, ...(origin && { origin }), ...gtids, ...state })
+    const { origin, mark } = this.#cursor.position
+    const history = { ...(origin && { origin }), ...(mark && { mark }) }
+    this.#cursor.advance({ file, pos, ...history, ...gtids, ...state })
+  }
+
+  /** A transaction is marked at its start, because an offset can lie inside it. */
+  #mark(event: BinlogEvent): void {
+    const mark = markOf(event, this.#gtids !== undefined)
+    if (mark !== undefined) this.#cursor.advance({ ...this.#cursor.position, mark })
   }
 
   #report(subject: string, { file, pos }: EventHeader, problem: string, hint: string): void {

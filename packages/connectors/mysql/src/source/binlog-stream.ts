@@ -37,9 +37,14 @@ export class Binlog implements BinlogFiles {
   }
 
   scan({ file, pos }: FilePosition): AsyncIterable<BinlogEvent[]> {
+    return this.scanAfter({ file, pos })
+  }
+
+  /** Like `scan`, also after a set of GTIDs. */
+  scanAfter(start: BinlogPosition): AsyncIterable<BinlogEvent[]> {
     // With server id 0, the stream stops at the end of the log. The connector's own id would make
     // MySQL close the stream of `follow`, because each replica may have only one.
-    return decompress(this.#dump({ file, pos }, 0))
+    return decompress(this.#dump(start, 0))
   }
 
   async *#dump(start: BinlogPosition, serverId: number): AsyncGenerator<BinlogEvent[]> {

@@ -18,7 +18,8 @@ function setUp(errno: number, failures: number) {
     return { cancel() {} }
   }
   const lists = ['database.include', 'database.exclude', 'table.include', 'table.exclude']
-  const config = Object.fromEntries(lists.map((list) => [`${list}.list`, '']))
+  const filters = Object.fromEntries(lists.map((list) => [`${list}.list`, '']))
+  const config = { ...filters, 'snapshot.mode': 'initial_only' }
   const context = { config, clock: { setTimer }, signal: new AbortController().signal }
   const catalog = new Catalog(context as unknown as SourceContext, { query } as unknown as Session)
   return { catalog, query }

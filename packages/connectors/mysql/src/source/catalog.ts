@@ -9,6 +9,7 @@ import {
 } from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
 import { concurrentDdlError, privilegeErrors } from '../errors.ts'
+import { BinlogFilter } from './binlog-filter.ts'
 import type { ColumnDefinition } from './column-definition.ts'
 import { eventSourceSchemas } from './event-source.ts'
 import type { LaterDrops } from './later-drops.ts'
@@ -90,6 +91,7 @@ export class Catalog {
   readonly #session: Session
   readonly #isDatabase: (name: string) => boolean
   readonly #isTable: (name: string) => boolean
+  #binlogFilter: BinlogFilter | undefined
   #writePaths: { databases: Set<string>; programs: Set<string>; drops: LaterDrops } | undefined
 
   constructor(context: SourceContext, session: Session) {
@@ -165,10 +167,30 @@ export class Catalog {
     return this.#query<TableName[]>(childTablesQuery)
   }
 
-  /** Undefined if the table does not exist, or the user may not see it. */
+  /** Undefined if the user may not see the table, and empty if it does not exist. */
   async showCreate(table: TableName): Promise<string | undefined> {
-    const rows = await this.#query(`SHOW CREATE TABLE ${quoteTable(table)}`).catch(ifHidden)
-    return rows?.[0]?.['Create Table']
+    const rows = await this.#query(`SHOW CREATE TABLE ${quoteTable(table)}`).catch((error) =>
+      noSuchTableErrors.includes(error.errno) ? [] : ifHidden(error),
+    )
+    return rows && (rows[0]?.['Create Table'] ?? '')
+  }
+
+  /** A source that only takes a snapshot needs no table in the binlog. */
+  async binlogFilter(): Promise<BinlogFilter> {
+    this.#binlogFilter ??=
+      this.#context.config['snapshot.mode'] === 'initial_only'
+        ? new BinlogFilter('', '', false)
+        : await BinlogFilter.read(this.#session)
+    return this.#binlogFilter
+  }
+
+  /** Whether the server runs the actions of foreign keys above InnoDB, and logs their rows. */
+  async logsActions(): Promise<boolean> {
+    // The variable is deprecated. A server that has lost it has no native foreign keys either.
+    const [native] = await this.#query("SHOW GLOBAL VARIABLES LIKE 'innodb_native_foreign_keys'")
+    if (native !== undefined) return native['Value'] === 'OFF'
+    const [server] = await this.#query('SELECT VERSION() AS version')
+    return !this.isMariaDb && Number.parseFloat(server?.['version'] ?? '') >= 9.6
   }
 
   /** DDL is logged before the catalog shows it. Its lock lasts until then. */
@@ -190,14 +212,15 @@ export class Catalog {
     }))
     const hasKey = rows.some(({ key }) => key === 'PRI')
     const primaryKey = hasKey ? await this.#firstIndex(table) : []
-    if (!this.isMariaDb) return { columns, primaryKey }
+    const unlogged = (await this.binlogFilter()).problemOf(table.db)
+    if (!this.isMariaDb) return { columns, primaryKey, problem: unlogged }
     // The log has their history or their cache as rows, which no query returns.
     const [special] = await this.#query(specialTableQuery, [table.db, table.name])
     const problem = special && {
       reason: `Cannot capture the ${special['type']} table ${qualifiedName(table)}`,
       remedy: 'Omit it with table.exclude.list.',
     }
-    return { columns: columns.map(fromMariaDb), primaryKey, problem }
+    return { columns: columns.map(fromMariaDb), primaryKey, problem: problem ?? unlogged }
   }
 
   get isMariaDb(): boolean {

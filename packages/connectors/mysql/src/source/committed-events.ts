@@ -5,13 +5,12 @@
  */
 import { DataError } from '@naru/connect-api'
 import { copyBytes } from '@naru/connect-api/internal'
-import type { BinlogEvent, FilePosition } from './binlog/events.ts'
+import { type BinlogEvent, type FilePosition, firstEventPos } from './binlog/events.ts'
 import type { BinlogFiles } from './binlog-stream.ts'
 
 const maxHeldBytes = 8 << 20
 /** The memory that an event takes besides its bytes. */
 const eventOverhead = 512
-const firstEventPos = 4
 
 interface XaTransaction {
   readonly xid: string

@@ -7,7 +7,7 @@
 import type { TableShape, TableUpdate, TableVersions } from '@naru/relational'
 import { type Alteration, keepsValues, type StoredType } from './alterations.ts'
 import type { FilePosition } from './binlog/events.ts'
-import { type Description, qualifiedName } from './catalog.ts'
+import { type Description, parseName, qualifiedName } from './catalog.ts'
 import type { Lookups } from './lookups.ts'
 import { type Definition, type TableName, touches } from './statement.ts'
 
@@ -21,9 +21,12 @@ export function factsOf({ columns }: Pick<Description, 'columns'>): TableFacts {
   ])
 }
 
+const unloggedIntervalMs = 10_000
+
 export class DdlFollower {
   readonly #lookups: Pick<Lookups, 'catalog' | 'tables' | 'laterDdl'>
   readonly #versions: TableVersions
+  #unloggedDueMs = 0
 
   constructor(lookups: Pick<Lookups, 'catalog' | 'tables' | 'laterDdl'>, versions: TableVersions) {
     this.#lookups = lookups
@@ -85,6 +88,23 @@ export class DdlFollower {
     if (error === undefined) return
     this.#versions.update(name, { shape })
     this.#versions.onMissingRows(name, error)
+  }
+
+  /** Looks for the tables that come and go in databases whose DDL the binlog lacks. */
+  async pollUnlogged(nowMs: number): Promise<void> {
+    if (nowMs < this.#unloggedDueMs) return
+    this.#unloggedDueMs = nowMs + unloggedIntervalMs
+    const { catalog } = this.#lookups
+    const versions = this.#versions
+    const filter = await catalog.binlogFilter()
+    if (filter.isEmpty) return
+    const isUnlogged = (name: string) => filter.problemOf(parseName(name).db) !== undefined
+    const names = new Set((await catalog.capturedTables()).map(qualifiedName).filter(isUnlogged))
+    for (const name of names) {
+      const state = versions.stateOf(name)
+      if (!state?.shape?.problem || state.isDropped) versions.unchecked.add(name)
+    }
+    for (const name of versions.names) if (isUnlogged(name) && !names.has(name)) this.#drop(name)
   }
 
   /** Describes the unchecked tables, for a log that has been read up to `at`. */

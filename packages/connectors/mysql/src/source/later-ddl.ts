@@ -1,4 +1,5 @@
 import type { FilePosition, StatementEvent } from './binlog/events.ts'
+import { isBefore } from './binlog-position.ts'
 import type { BinlogFiles } from './binlog-stream.ts'
 import type { Catalog } from './catalog.ts'
 import { LaterDrops } from './later-drops.ts'
@@ -8,12 +9,6 @@ type Filters = Pick<Catalog, 'isCaptured' | 'mayCapture'>
 
 /** What a statement does to captured tables. */
 type Redefinition = Pick<Definition, 'changes' | 'database' | 'columns'>
-
-/** The number that ends a file's name outgrows its six digits. */
-function isBefore(a: FilePosition, b: FilePosition): boolean {
-  if (a.file === b.file) return a.pos < b.pos
-  return a.file.length === b.file.length ? a.file < b.file : a.file.length < b.file.length
-}
 
 /**
  * Finds the DDL between a change and the end of the log. The catalog describes the present, which

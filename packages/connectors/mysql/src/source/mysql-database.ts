@@ -10,7 +10,10 @@ import {
 } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { lostBinlogHint } from '../errors.ts'
+import { BinlogHistory } from './binlog-history.ts'
 import { binlogPosition, currentPosition, findMissing, serverIdentity } from './binlog-position.ts'
+import { Binlog } from './binlog-stream.ts'
+import { HiddenActions } from './cascades/hidden-actions.ts'
 import { SnapshotView } from './cascades/snapshot-view.ts'
 import { Catalog, qualifiedName } from './catalog.ts'
 import { openChunkSession } from './chunk-session.ts'
@@ -32,6 +35,8 @@ export class MySqlDatabase implements ChangeSource<unknown> {
   readonly #session: Session
   /** Whether the server stores the names of databases and tables in lower case. */
   readonly #foldsNames: boolean
+  readonly #history: BinlogHistory
+  readonly #hidden: HiddenActions
   #view: SnapshotView | undefined
 
   static async connect(context: SourceContext): Promise<MySqlDatabase> {
@@ -62,6 +67,8 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     this.#context = context
     this.#session = session
     this.#foldsNames = foldsNames
+    this.#history = new BinlogHistory(session, new Binlog(context, session))
+    this.#hidden = new HiddenActions(context)
   }
 
   async now(): Promise<number> {
@@ -69,19 +76,24 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     return Number(row?.['ms'])
   }
 
-  async findGap(position: SourcePosition): Promise<ConnectError | undefined> {
-    const reason = await findMissing(this.#session, binlogPosition(position))
-    return reason === undefined ? undefined : new ConnectError(reason, { hint: lostBinlogHint })
+  async findGap(offset: SourcePosition): Promise<ConnectError | undefined> {
+    const position = binlogPosition(offset)
+    const reason =
+      (await findMissing(this.#session, position)) ??
+      (position.mark && (await this.#history.findFork(position.mark)))
+    return reason ? new ConnectError(reason, { hint: lostBinlogHint }) : undefined
   }
 
-  initialPosition(): Promise<SourcePosition> {
-    return currentPosition(this.#session)
+  async initialPosition(): Promise<SourcePosition> {
+    return this.#history.marked(await currentPosition(this.#session))
   }
 
   async snapshot(): Promise<Snapshot<unknown>> {
     const readsLog = this.#context.config['snapshot.mode'] !== 'initial_only'
-    if (readsLog) this.#view = await SnapshotView.connect(this.#context)
-    return takeSnapshot(this.#context, this.#session, this.#view)
+    if (!readsLog) return takeSnapshot(this.#context, this.#session, undefined)
+    this.#view = await SnapshotView.connect(this.#context)
+    const snapshot = await takeSnapshot(this.#context, this.#session, this.#view)
+    return { ...snapshot, position: await this.#history.marked(binlogPosition(snapshot.position)) }
   }
 
   async listTables(): Promise<string[]> {
@@ -91,12 +103,19 @@ export class MySqlDatabase implements ChangeSource<unknown> {
   async openLog(log: LogState): Promise<ChangeLog> {
     // An offset that was set by hand, or that has GTIDs, may name no server or another one.
     const origin = await serverIdentity(this.#session)
-    log.cursor.advance({ ...log.cursor.position, origin })
-    return openLog(this.#context, this.#session, log, this.#foldsNames, this.#view)
+    const position = { ...binlogPosition(log.cursor.position), origin }
+    const marked = position.mark === undefined ? await this.#history.marked(position) : position
+    log.cursor.advance({ ...log.cursor.position, ...marked })
+    return openLog(this.#context, this.#session, log, this.#foldsNames, this.#view, this.#hidden)
   }
 
-  openChunks(cursor: LogCursor): Promise<ChunkSession<unknown>> {
-    return openChunkSession(this.#context, cursor)
+  async openChunks(cursor: LogCursor): Promise<ChunkSession<unknown>> {
+    const session = await openChunkSession(this.#context, cursor)
+    const begin = async (table: string) => {
+      this.#hidden.check(table)
+      return session.begin(table)
+    }
+    return { ...session, begin }
   }
 
   execute(statement: string): Promise<unknown> {

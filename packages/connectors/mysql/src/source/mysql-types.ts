@@ -52,8 +52,33 @@ export function mapColumn(config: SourceConfig, column: ColumnDefinition): Colum
   const text = textType(config, base, parameters, isUnsigned)
   const bytes = bytesType(config, base, Number(parameters)) ?? geometryType(base)
   const type = (text ?? bytes) as ColumnType<unknown> | undefined
-  const { name, optional } = column
-  return { name, type, optional, ...(type && defaultsOf(type, column)) }
+  const { name } = column
+  if (type === undefined || !/^(date|datetime|timestamp)$/.test(base))
+    return { name, type, optional: column.optional, ...(type && defaultsOf(type, column)) }
+  const defaults = defaultsOf(type, column)
+  if (config['database.zeroDateTimeBehavior'] === 'convert_to_null')
+    return { name, type, optional: true, ...defaults }
+  // Null stands for a default of zero in the schema, but is not what older rows have.
+  const isInitialGuessed = defaults.initial === null && !isNullInitially(column)
+  const strict = withoutZeroDates(type)
+  return { name, type: strict, optional: column.optional, ...defaults, isInitialGuessed }
+}
+
+function isNullInitially({ added, default: text }: ColumnDefinition): boolean {
+  return (added === undefined ? text : added.value) === null
+}
+
+function withoutZeroDates({ convert, ...type }: ColumnType<unknown>): ColumnType<unknown> {
+  return {
+    ...type,
+    convert(text) {
+      const value = convert(text)
+      if (value !== null) return value
+      throw new DataError(`${text} is not a date of the calendar`, {
+        hint: 'Correct the row, or set database.zeroDateTimeBehavior=convert_to_null.',
+      })
+    },
+  }
 }
 
 /** The numeric types also take a number or a bigint in place of text. */
@@ -120,7 +145,7 @@ function formatTimestamp(text: string, precision: number): string {
   return precision === 0 ? `${seconds}Z` : `${seconds}.${fraction.padEnd(precision, '0')}Z`
 }
 
-/** The zero date becomes null, or the epoch if the column is required. */
+/** The zero date becomes null. */
 function withZeroDates({ convert, ...type }: ColumnType): ColumnType {
   return {
     ...type,

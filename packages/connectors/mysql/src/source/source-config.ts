@@ -90,6 +90,14 @@ export const sourceKeys = {
     documentation:
       'Represents BIGINT UNSIGNED as `int64`, which fails above 2^63 - 1, or a decimal.',
   },
+  'database.zeroDateTimeBehavior': {
+    type: 'string',
+    default: 'exception',
+    oneOf: ['exception', 'convert_to_null'],
+    isCaseInsensitive: true,
+    documentation:
+      'Whether `0000-00-00` is an invalid value, or null. The latter makes all date columns optional.',
+  },
   'snapshot.locking.mode': {
     type: 'string',
     default: '',

@@ -38,8 +38,11 @@ export interface RowsEvent {
   readonly tableId: number
   /** Whether JSON values may be differences (`binlog_row_value_options=PARTIAL_JSON`). */
   readonly hasJsonDiffs: boolean
-  /** False if the session had `foreign_key_checks=0`, which also disables the keys' actions. */
-  readonly checksForeignKeys: boolean
+  /**
+   * Whether foreign keys may have changed child rows that the log lacks. From 9.6 on, MySQL logs
+   * those rows, and `foreign_key_checks=0` disables the keys' actions.
+   */
+  readonly hidesActions: boolean
   /** Starts at the number of columns. */
   readonly body: Buffer
 }
@@ -58,12 +61,16 @@ export type BinlogEvent =
   | StatementEvent
   | RowsEvent
   | TableMapEvent
-  | ({ readonly header: EventHeader } & (
-      | { readonly kind: 'rotate'; readonly next: FilePosition }
+  | ({
+      readonly header: EventHeader
+    } /** A file's header repeats the event before it, with the time of the file's creation. */ & (
+      | { readonly kind: 'rotate'; readonly next: FilePosition; readonly createdUs?: number }
       /** Starts every transaction. `gtid` is null if it is anonymous. */
       | {
           readonly kind: 'gtid'
           readonly gtid: string | null
+          /** When the transaction first committed, which its replicas log too. */
+          readonly committedUs: number
           readonly opening?: Opening | undefined
         }
       | { readonly kind: 'begin' | 'commit' | 'rollback' | 'xaPrepare' | 'incident' }
@@ -73,6 +80,8 @@ export type BinlogEvent =
     ))
 
 export const eventHeaderSize = 19
+/** Where the header of a file starts, after the magic number. */
+export const firstEventPos = 4
 
 export function eventSizeAt(buffer: Buffer, start: number): number {
   return buffer.readUInt32LE(start + 9)
@@ -103,19 +112,24 @@ const v1RowsTypes: Readonly<Record<number, RowsEvent['op']>> = { 23: 'c', 24: 'u
 const irrelevantTypes = new Set([3, 5, 9, 11, 13, 14, 17, 27, 28, 29, 35, 36, 37, 41])
 irrelevantTypes.add(mariaDbTypes.annotateRows).add(mariaDbTypes.startEncryption)
 const ignorableFlag = 0x80
-const noForeignKeyChecksFlag = 0x2
+/** NO_FOREIGN_KEY_CHECKS_F and USE_SQL_FOREIGN_KEY_F. */
+const noHiddenActionsFlags = 0x2 | 0x10
 
 /** Decodes the events of one stream, in order. */
 export class EventDecoder {
   #file = ''
   #checksumSize = 0
   #lastEnd = 0
+  /** The previous event, if that was a rotation. */
+  #rotation: Extract<BinlogEvent, { kind: 'rotate' }> | undefined
 
   /** Returns undefined for an event that does not matter to change capture. */
   decode(bytes: Buffer): BinlogEvent | undefined {
+    const rotation = this.#rotation
+    this.#rotation = undefined
     if (bytes[4] === types.formatDescription) {
       this.#checksumSize = bytes.at(-5) === 1 ? 4 : 0
-      return undefined
+      return rotation && { ...rotation, createdUs: bytes.readUInt32LE(0) * 1e6 }
     }
     // From 11.4 on, MariaDB omits the positions of the events within a transaction.
     const isInner =
@@ -131,7 +145,9 @@ export class EventDecoder {
       throw new RangeError(`the event at ${this.#file}:${pos} has a wrong checksum`)
     }
     const event = decodeEvent(content, { file: this.#file, pos, nextPos })
-    if (event?.kind === 'rotate') this.#file = event.next.file
+    if (event?.kind !== 'rotate') return event
+    this.#file = event.next.file
+    this.#rotation = event
     return event
   }
 }
@@ -148,13 +164,15 @@ export function decodeEvent(
   const type = bytes.readUInt8(4)
   switch (type) {
     case types.gtid:
-      return { kind: 'gtid', header, gtid: readGtid(reader) }
+      return { kind: 'gtid', header, ...readGtid(reader) }
     case types.taggedGtid:
-      return { kind: 'gtid', header, gtid: readTaggedGtid(reader) }
+      return { kind: 'gtid', header, ...readTaggedGtid(reader) }
     case types.anonymousGtid:
-      return { kind: 'gtid', header, gtid: null }
-    case mariaDbTypes.gtid:
-      return { kind: 'gtid', header, ...readMariaDbGtid(reader, serverId) }
+      return { kind: 'gtid', header, ...readGtid(reader), gtid: null }
+    case mariaDbTypes.gtid: {
+      const committedUs = timestampMs * 1000
+      return { kind: 'gtid', header, committedUs, ...readMariaDbGtid(reader, serverId) }
+    }
     // These lie between transactions, and an idle log may end with one.
     case mariaDbTypes.checkpoint:
     case mariaDbTypes.gtidList:
@@ -200,24 +218,37 @@ function readTableId(reader: ByteReader): number {
 
 function readRows(reader: ByteReader, header: EventHeader, op: RowsEvent['op'], type: number) {
   const tableId = reader.uint(6)
-  const checksForeignKeys = (reader.uint(2) & noForeignKeyChecksFlag) === 0
+  const hidesActions = (reader.uint(2) & noHiddenActionsFlags) === 0
   if (type >= types.writeRows) reader.skip(reader.uint(2) - 2)
   const hasJsonDiffs = type === types.partialUpdateRows
   const body = reader.rest()
-  return { kind: 'rows', header, op, tableId, hasJsonDiffs, checksForeignKeys, body } as const
+  return { kind: 'rows', header, op, tableId, hasJsonDiffs, hidesActions, body } as const
 }
 
 function formatUuid(bytes: Buffer): string {
   return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-function readGtid(reader: ByteReader): string {
+interface Commit {
+  readonly gtid: string
+  readonly committedUs: number
+}
+
+function readGtid(reader: ByteReader): Commit {
   reader.skip(1)
-  return `${formatUuid(reader.bytes(16))}:${reader.bytes(8).readBigUInt64LE()}`
+  const gtid = `${formatUuid(reader.bytes(16))}:${reader.bytes(8).readBigUInt64LE()}`
+  // The logical clock. The events of MySQL 5.7 end after it.
+  reader.skip(17)
+  if (!reader.hasMore) return { gtid, committedUs: 0 }
+  // The highest bit of this server's commit time announces a different original one.
+  const time = () => [reader.uint(6), reader.uint(1)] as const
+  const own = time()
+  const [low, high] = own[1] & 0x80 ? time() : own
+  return { gtid, committedUs: high * 2 ** 48 + low }
 }
 
 /** The event is a message of `mysql::serialization`: a header, then fields after their ids. */
-function readTaggedGtid(reader: ByteReader): string {
+function readTaggedGtid(reader: ByteReader): Commit {
   // The trailing one bits of the first byte count the bytes that follow it.
   const varint = () => {
     const first = reader.uint(1)
@@ -236,7 +267,12 @@ function readTaggedGtid(reader: ByteReader): string {
   // The lowest bit is the sign.
   const number = field(2n, varint) >> 1n
   const tag = field(3n, () => reader.bytes(Number(varint())))
-  return `${formatUuid(uuid)}:${tag}:${number}`
+  // The logical clock.
+  for (const id of [4n, 5n]) field(id, varint)
+  const own = field(6n, varint)
+  // The original commit time is present only if it differs.
+  const committedUs = Number(varint() === 7n ? varint() : own)
+  return { gtid: `${formatUuid(uuid)}:${tag}:${number}`, committedUs }
 }
 
 function readPayload(reader: ByteReader, header: EventHeader): BinlogEvent {

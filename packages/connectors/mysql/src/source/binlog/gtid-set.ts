@@ -25,6 +25,14 @@ export class GtidSet {
     this.#insert(gtid.slice(0, colon), number, number)
   }
 
+  /** The highest GTID of each source, those with the most transactions first. */
+  get ends(): string[] {
+    return [...this.#sources]
+      .map(([source, intervals]) => ({ source, last: intervals.at(-1)?.[1] ?? 0n }))
+      .sort((a, b) => Number(b.last - a.last))
+      .map(({ source, last }) => `${source}:${last}`)
+  }
+
   #insert(source: string, first: bigint, last: bigint): void {
     const intervals = this.#sources.get(source) ?? []
     const latest = intervals.at(-1)

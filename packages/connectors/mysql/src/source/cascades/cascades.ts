@@ -1,6 +1,7 @@
 /**
  * Reconstructs the row changes of foreign key actions, such as ON DELETE CASCADE. InnoDB does not
- * write those to the binlog, so consumers would keep the deleted child rows.
+ * write those to the binlog, so consumers would keep the deleted child rows. From 9.6 on, MySQL logs
+ * them, and nothing is done unless an event says otherwise.
  *
  * When a parent row changes, its children are looked up in a read view (read-views.ts). If that is
  * impossible, the action is missed, and the affected tables are later reloaded (missed-actions.ts).
@@ -19,6 +20,7 @@ import type { Definition, TableName } from '../statement.ts'
 import { type Action, actionsOf, changeOf, effectsOn, type RowChange } from './actions.ts'
 import { type Budget, findChildren, fullBudget, type Select } from './find-children.ts'
 import { type LinkedTable, type Links, readLinks } from './foreign-keys.ts'
+import type { HiddenActions } from './hidden-actions.ts'
 import { MissedActions } from './missed-actions.ts'
 import { type OpenView, ReadViews, type Watermark } from './read-views.ts'
 import { pick } from './recent-rows.ts'
@@ -40,6 +42,8 @@ const maxDepth = 15
  * another reload. It stops waiting after this many views.
  */
 const maxInexactViews = 10
+/** How often the links are read while a table is hidden, because a grant may not be logged. */
+const hiddenIntervalMs = 2000
 
 const effectOf = ({ key, assigned }: Action) => ({ key, deletes: assigned === undefined })
 
@@ -50,6 +54,10 @@ export class Cascades {
   readonly #watermark: () => Promise<Watermark>
   readonly #views: ReadViews
   readonly #missed: MissedActions
+  readonly #hidden: HiddenActions
+  #hiddenDueMs = 0
+  /** False while the server and all events so far have logged their actions. */
+  #isNeeded: boolean | undefined
   #links: Links = { tables: new Map(), signature: '[]' }
   #linked = new WeakMap<LoggedTable, { table?: LinkedTable; projection?: Projection }>()
   #areLinksStale = true
@@ -70,7 +78,9 @@ export class Cascades {
     lookups: Pick<Lookups, 'catalog' | 'tables'>,
     log: LogState,
     firstView: OpenView | undefined,
+    hidden: HiddenActions,
   ) {
+    this.#hidden = hidden
     this.#firstView = firstView
     this.#context = context
     this.#lookups = lookups
@@ -91,7 +101,14 @@ export class Cascades {
    */
   async poll(): Promise<void> {
     const views = this.#views
+    this.#isNeeded ??= !(await this.#lookups.catalog.logsActions())
+    const nowMs = this.#context.clock.monotonic()
+    if (!this.#hidden.isEmpty && nowMs >= this.#hiddenDueMs) {
+      this.#hiddenDueMs = nowMs + hiddenIntervalMs
+      this.#areLinksStale = true
+    }
     await this.#refresh()
+    await this.#hidden.update(this.#links, this.#log.versions)
     const hasLinks = this.#links.tables.size > 0
     if (hasLinks && this.#firstView) await views.adopt(this.#firstView)
     else this.#firstView?.session.connection.destroy()
@@ -104,8 +121,9 @@ export class Cascades {
   }
 
   /** Whether `follow` needs to see the event. */
-  concerns({ op }: RowsEvent, logged: LoggedTable): boolean {
-    this.#hasUsedLinks ||= op !== 'c'
+  concerns({ op, hidesActions }: RowsEvent, logged: LoggedTable): boolean {
+    if (hidesActions && op !== 'c') this.#useLinks()
+    if (!this.#isNeeded) return false
     if (this.#areLinksStale) return true
     const table = this.#links.tables.size === 0 ? undefined : this.#entryOf(logged).table
     return table !== undefined && (op !== 'c' || table.references.length > 0)
@@ -120,11 +138,11 @@ export class Cascades {
     const changes = await this.#decode(event, logged, table)
     if (changes === undefined) {
       const ops = event.op === 'c' ? [] : table.isVersioned ? (['d', 'u'] as const) : [event.op]
-      await this.#miss(table, event.checksForeignKeys ? ops : [], 'its rows cannot be decoded')
+      await this.#miss(table, event.hidesActions ? ops : [], 'its rows cannot be decoded')
       return []
     }
     this.#record(table, changes)
-    const actions = event.checksForeignKeys ? actionsOf(table, changes) : []
+    const actions = event.hidesActions ? actionsOf(table, changes) : []
     const caused = actions.length === 0 ? [] : await this.#run(actions)
     if (views.recent.isFull) await views.invalidate()
     return caused
@@ -136,8 +154,8 @@ export class Cascades {
 
   /** Call this for a write that was logged as a statement. */
   async followStatement(targets: readonly TableName[]): Promise<void> {
+    this.#useLinks()
     await this.#refresh()
-    this.#hasUsedLinks = true
     for (const table of this.#tablesOf(targets)) {
       await this.#miss(table, ['d', 'u'], 'a write was logged as a statement')
     }
@@ -149,6 +167,7 @@ export class Cascades {
   }
 
   async followDefinition({ sql, changes, database, alteration }: Definition): Promise<void> {
+    if (!this.#isNeeded) return
     const { catalog } = this.#lookups
     const names = changes.flatMap(({ table, previous }) => (previous ? [table, previous] : table))
     const linked = this.#tablesOf(names)
@@ -179,9 +198,14 @@ export class Cascades {
     this.#areLinksStale = true
   }
 
+  #useLinks(): void {
+    this.#isNeeded = true
+    this.#hasUsedLinks = true
+  }
+
   async #refresh(): Promise<void> {
-    if (!this.#areLinksStale) return
-    const links = await readLinks(this.#lookups.catalog, this.#context.logger)
+    if (!this.#areLinksStale || !this.#isNeeded) return
+    const links = await readLinks(this.#lookups.catalog)
     this.#areLinksCurrent = await this.#watermark()
     this.#areLinksStale = false
     if (links.signature === this.#links.signature) return

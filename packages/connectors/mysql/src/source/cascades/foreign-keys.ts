@@ -2,7 +2,7 @@
  * Reads the graph of the links, whose actions reach a captured table directly or through other
  * tables. The binlog omits those changes, so cascades.ts reconstructs them.
  */
-import type { Logger } from '@naru/connect-api'
+import type { TableProblem } from '@naru/connect-api'
 import type { CapturedTable } from '@naru/relational'
 import { splitList } from '../added-columns.ts'
 import { type Catalog, type Description, qualifiedName, quoteTable } from '../catalog.ts'
@@ -38,6 +38,10 @@ export interface LinkedTable extends TableName {
   readonly referrers: ForeignKey[]
   /** Set for a captured child. */
   readonly capture: CapturedTable<unknown> | undefined
+  /** Whether it is captured, and the binlog has its changes. */
+  readonly isFollowed: boolean
+  /** Why the source cannot see all changes of its rows. */
+  readonly problem: TableProblem | undefined
   /** Whether the log has its deletes as updates, as for MariaDB's system-versioned tables. */
   readonly isVersioned: boolean
   /** Whether the rows that an action changes in it can be determined. */
@@ -76,39 +80,39 @@ export function parseForeignKeys(sql: string, db: string): DeclaredKey[] {
 interface Declaration {
   readonly name: TableName
   readonly keys: readonly DeclaredKey[]
-  /** Undefined for a system-versioned table. */
+  /** Undefined for a table that is system-versioned or not logged. */
   readonly description: Description | undefined
+  readonly isLogged: boolean
+  readonly problem: TableProblem | undefined
 }
 
 /** Follows the keys from the captured tables upward, also through tables that are not captured. */
-export async function readLinks(catalog: Catalog, logger: Logger): Promise<Links> {
-  const children = await catalog.childTables()
-  const isChild = new Set(children.map(quoteTable))
+export async function readLinks(catalog: Catalog): Promise<Links> {
+  const filter = await catalog.binlogFilter()
   const declarations = new Map<string, Declaration>()
-  const queue = children.filter((name) => catalog.isCaptured(name))
-  const keysOf = new Map<string, DeclaredKey[] | undefined>()
-  const readKeys = async (name: TableName) => {
-    const id = quoteTable(name)
-    if (!keysOf.has(id)) {
-      const sql = isChild.has(id) ? await catalog.showCreate(name) : ''
-      keysOf.set(id, sql === undefined ? undefined : parseForeignKeys(sql, name.db))
-    }
-    return keysOf.get(id)
-  }
+  const queue = (await catalog.childTables()).filter((name) => catalog.isCaptured(name))
   const roots = queue.length
   for (const [at, name] of queue.entries()) {
     if (declarations.has(quoteTable(name))) continue
-    const keys = await readKeys(name)
-    if (at < roots && keys?.length === 0) continue
+    const sql = await catalog.showCreate(name)
+    const keys = parseForeignKeys(sql ?? '', name.db)
+    if (at < roots && sql !== undefined && keys.length === 0) continue
     const found = await catalog.describe(name)
     const description = found.problem === undefined ? found : undefined
-    if (keys === undefined || description?.columns.length === 0) {
-      logger.warn('foreign-keys-unreadable', { table: qualifiedName(name) })
-    }
-    declarations.set(quoteTable(name), { name, keys: keys ?? [], description })
-    queue.push(...(keys ?? []).map(({ parent }) => parent))
+    const unlogged = filter.problemOf(name.db)
+    const problem = unlogged ?? (sql === undefined ? unreadable(name) : undefined)
+    declarations.set(quoteTable(name), { name, keys, description, isLogged: !unlogged, problem })
+    queue.push(...keys.map(({ parent }) => parent))
   }
   return link([...declarations.values()], catalog)
+}
+
+function unreadable(table: TableName): TableProblem {
+  const name = qualifiedName(table)
+  return {
+    reason: `The user cannot see the foreign keys of ${name}`,
+    remedy: `Grant SELECT on ${name} to the connector's user.`,
+  }
 }
 
 /** Types whose values in the log do not compare as they do in a foreign key. */
@@ -124,7 +128,7 @@ function link(declarations: readonly Declaration[], catalog: Catalog): Links {
   )
   const tables = new Map<string, LinkedTable>()
   const signature: unknown[] = []
-  for (const { name, keys, description } of declarations) {
+  for (const { name, keys, description, isLogged, problem } of declarations) {
     const all = description?.columns ?? []
     const own = keys.flatMap(({ columns }) => columns)
     const primaryKey = keys.length > 0 ? (description?.primaryKey ?? []) : []
@@ -152,10 +156,12 @@ function link(declarations: readonly Declaration[], catalog: Catalog): Links {
       references: [],
       referrers: [],
       capture: isWhole ? catalog.tableOf(name, description) : undefined,
+      isFollowed: isLogged && catalog.isCaptured(name),
+      problem,
       isVersioned: description === undefined,
       isSearchable: primaryKey.length > 0 && own.every(isExact) && !all.some(isDerived),
     })
-    signature.push([name, keys, columns, primaryKey])
+    signature.push([name, keys, columns, primaryKey, problem])
   }
   for (const { name, keys } of declarations) {
     const child = tables.get(quoteTable(name)) as LinkedTable
