@@ -713,6 +713,7 @@ it('verify reports a replaced zero date as incomplete', async () => {
     'MySql',
     `SET sql_mode = ''; CREATE TABLE posts (id int PRIMARY KEY, sent datetime NOT NULL);
     INSERT INTO posts VALUES (1, '0000-00-00')`,
+    { 'database.zeroDateTimeBehavior': 'convert_to_null' },
   )
   await copy.startSink()
   expect(await copy.verify()).toEqual({
