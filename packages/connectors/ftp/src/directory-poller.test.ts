@@ -3,7 +3,6 @@ import { crc32 } from 'node:zlib'
 import { type ConnectRecord, defineSource, type RawConfig } from '@naru/connect-api'
 import { type DriverOptions, SourceDriver } from '@naru/connect-api/testing'
 import { stringifyJson } from '@naru/data'
-import { foregroundClock } from '@naru/platform'
 import { describe, expect, it } from 'vitest'
 import { DirectoryPoller } from './directory-poller.ts'
 import { directoryKeys, validateDirectory } from './keys.ts'
@@ -49,7 +48,7 @@ class MemoryFiles implements RemoteFiles {
 
 function setUp(
   config: RawConfig = {},
-  options: DriverOptions & { ignoresCommitRequests?: boolean } = {},
+  options: DriverOptions & { ignoresCommitRequests?: boolean; monotonic?: () => number } = {},
   remote = new MemoryFiles(),
 ) {
   const connector = defineSource({
@@ -58,7 +57,8 @@ function setUp(
     validate: validateDirectory,
     read(context) {
       const requestCommit = () => options.ignoresCommitRequests || context.requestCommit()
-      return new DirectoryPoller({ ...context, requestCommit }, remote).run()
+      const clock = { ...context.clock, ...(options.monotonic && { monotonic: options.monotonic }) }
+      return new DirectoryPoller({ ...context, clock, requestCommit }, remote).run()
     },
   })
   const base = {
@@ -211,8 +211,8 @@ describe('a last record without a line break', () => {
   /** Each listing takes a second. */
   function setUpWithTime(config: RawConfig = {}) {
     let seconds = 0
-    const clock = { ...foregroundClock, monotonic: () => seconds * 1000 }
-    const timed = setUp({ 'file.minimum.age.ms': '5000', ...config }, { clock })
+    const monotonic = () => seconds * 1000
+    const timed = setUp({ 'file.minimum.age.ms': '5000', ...config }, { monotonic })
     const events = new Map<number, () => void>()
     timed.remote.onList = () => events.get(++seconds)?.()
     return { ...timed, events, seconds: () => seconds }
