@@ -352,7 +352,7 @@ describe('the REST proxy', () => {
     const binary = { ...basicAuth('bob'), 'content-type': 'application/vnd.kafka.binary.v2+json' }
     expect(await call('rest', binary, 'POST /topics/orders', { records: [{}] })).toMatchObject({
       status: 403,
-      body: { offsets: [{ error_code: 40301 }] },
+      body: { error_code: 40301 },
     })
     expect((await call('rest', 'alice', 'GET /topics')).body).toEqual(['orders'])
 
