@@ -1,5 +1,5 @@
 // `dev/install` with the real npm, on a checkout whose few packages are local tarballs.
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
   cpSync,
@@ -21,7 +21,12 @@ import { root } from '../support/sources.ts'
 const scratch = mkdtempSync(join(tmpdir(), 'naru-install-'))
 const template = join(scratch, 'template')
 const checkout = join(scratch, 'a checkout')
-const env = { ...process.env, npm_config_cache: join(scratch, 'cache'), npm_config_offline: 'true' }
+const env = {
+  ...process.env,
+  npm_node_execpath: process.execPath,
+  npm_config_cache: join(scratch, 'cache'),
+  npm_config_offline: 'true',
+}
 
 function write(path: string, content: string | object): void {
   mkdirSync(dirname(path), { recursive: true })
@@ -97,8 +102,11 @@ const crash = 'rm version; kill -9 0'
 
 beforeAll(() => {
   checkOut(template, '1.0.0')
-  const finder = 'packages/kits/launcher/src/processes/server-node.js'
-  for (const file of ['dev/install', 'dev/link-node.js', finder])
+  const checks = [
+    'packages/apps/cli/bin/check-node.js',
+    'packages/common/platform/src/broker-platform.js',
+  ]
+  for (const file of ['dev/install', 'dev/check-platform.js', ...checks])
     cpSync(join(root, file), join(template, file))
 })
 
@@ -188,15 +196,25 @@ it('keeps what was installed by hand, and restores what was pruned by hand', asy
   expect(installed()).toEqual(all)
 })
 
-it("links the user's Node, and links again if that is removed or changes its version", async () => {
+it("links the user's Node, and links again if that is removed or npm runs on another", async () => {
   const link = join(checkout, 'node_modules/.bin/node')
   await install('runtime')
   expect(realpathSync(link)).toBe(process.execPath)
-  write(join(scratch, 'downgraded'), '#!/bin/sh\necho v20.19.0\n')
-  for (const target of ['removed', 'downgraded']) {
+  write(join(scratch, 'other'), '#!/bin/sh\n')
+  for (const target of ['removed', 'other']) {
     rmSync(link)
     symlinkSync(join(scratch, target), link)
     expect(await install('runtime')).toEqual(nothingToDo)
     expect(realpathSync(link)).toBe(process.execPath)
   }
+})
+
+it('says in one line that it needs a newer Node', async () => {
+  const preload = join(scratch, 'older.cjs')
+  write(preload, `Object.defineProperty(process.versions, 'node', { value: '24.21.0' })`)
+  const { status, stderr } = spawnSync(join(checkout, 'dev/install'), {
+    env: { ...env, NODE_OPTIONS: `--require=${preload}` },
+    encoding: 'utf8',
+  })
+  expect([status, stderr]).toEqual([1, '✗ naru requires Node.js 26 or later, got 24.21.0\n'])
 })

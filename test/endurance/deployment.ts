@@ -152,7 +152,7 @@ export async function deploy(
     const port = await reservePort()
     const service = define(name, settings, {
       program: [executable, name, 'start', '-b', bootstrap, `--port=${port}`],
-      execArgv: serviceFlagsOf(process.versions.node, name),
+      execArgv: serviceFlagsOf(name),
       env: { NARU_COMMAND_CONFIG: path('secrets', name, 'client.properties') },
     })
     await service.start()

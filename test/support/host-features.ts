@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { isTestedNode } from '../../packages/common/runtime/src/v8-flags.ts'
 
 const succeeds = (program: string, ...args: string[]) => spawnSync(program, args).status === 0
 
@@ -38,11 +37,6 @@ export const hostFeatures = [
     name: 'lsof',
     description: 'lsof(8)',
     isAvailable: succeeds('lsof', '-v'),
-  },
-  {
-    name: 'tested-node',
-    description: 'A version of Node that gets the V8 flags of decision 0007',
-    isAvailable: isTestedNode(),
   },
   // `skip: false` would override the `skip: true` of a test's other tag.
 ].map(({ isAvailable, ...tag }) => (isAvailable ? tag : { ...tag, skip: true }))

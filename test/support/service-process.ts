@@ -17,7 +17,7 @@ export class ServiceProcess extends ServerProcess implements AsyncDisposable {
     const flags = settings.flatMap((setting) => ['--set', setting])
     const service = new ServiceProcess(['-b', bootstrap, '--port', String(port), ...flags], {
       program: [executable, name, 'start'],
-      execArgv: serviceFlagsOf(process.versions.node, name),
+      execArgv: serviceFlagsOf(name),
       env,
     })
     service.url = (await service.ready).url as string

@@ -46,7 +46,7 @@ function oldHost(old: Version, bootstrap: string, resources: AsyncDisposableStac
       const start = async (version: Version) => {
         const service = new ServerProcess(['-b', bootstrap, `--port=${port}`, ...flags], {
           program: [version.executable, name, 'start'],
-          execArgv: serviceFlagsOf(process.versions.node, name),
+          execArgv: serviceFlagsOf(name),
         })
         processes.push(service)
         resources.defer(async () => void (await service.terminate('SIGKILL')))

@@ -1,5 +1,5 @@
 // Preloaded through NODE_OPTIONS. Redirects the CLI, its threads and its sandboxes to the bundle of
-// setup.ts. Plain CommonJS, because every Node process of a test loads it, whatever its version.
+// setup.ts. Plain CommonJS, because every Node process of a test loads it.
 const { registerHooks } = require('node:module')
 const { workerData } = require('node:worker_threads')
 
@@ -17,7 +17,7 @@ const manifest = process.env.TEST_BUNDLE
 // A test that preloads a module of its own may observe or replace single source files.
 const hasOwnPreload = process.execArgv.some((flag) => flag.startsWith('--import'))
 
-if (manifest !== undefined && registerHooks !== undefined && !hasOwnPreload) {
+if (manifest !== undefined && !hasOwnPreload) {
   const { executable, modules } = JSON.parse(manifest)
   const [, script = '', sandboxed] = process.argv
   const entryPoint = workerData?.workerUrl ?? workerData ?? sandboxed

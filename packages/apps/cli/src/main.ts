@@ -1,23 +1,16 @@
 import { parseArgs } from 'node:util'
 import { services } from '@naru/launcher/services'
 import { exitUnlessBrokerPlatform } from '@naru/platform/broker-platform'
-import {
-  brokerVariables,
-  canRelaunch,
-  isTestedNode,
-  relaunchOn,
-  relaunchWithFlags,
-  serviceFlagsOf,
-  throughputFlags,
-} from '@naru/runtime/v8-flags'
 
 const { positionals } = parseArgs({ options: { color: { type: 'string' } }, strict: false })
 if (['start', 'dev', 'demo'].includes(positionals[0] ?? '')) exitUnlessBrokerPlatform()
 const isBroker = positionals[0] === 'start'
 const isService = services.some(({ name }) => name === positionals[0]) && positionals[1] === 'start'
-if ((isBroker || isService) && !isTestedNode() && canRelaunch()) await relaunchOnTestedNode()
-if (isBroker) relaunchWithFlags(throughputFlags, brokerVariables)
-if (isService) relaunchWithFlags(serviceFlagsOf(process.versions.node, positionals[0]))
+if (isBroker || isService) {
+  const flags = await import('@naru/runtime/v8-flags')
+  if (isBroker) flags.relaunchWithFlags(flags.throughputFlags, flags.brokerVariables)
+  else flags.relaunchWithFlags(flags.serviceFlagsOf(positionals[0]))
+}
 
 // Imported late, so that a relaunch does not load them twice.
 if (process.argv[2] === 'kafka-tool') {
@@ -28,14 +21,4 @@ if (process.argv[2] === 'kafka-tool') {
   const { program } = await import('./program.ts')
   const { runProgram } = await import('@naru/cli-kit/program')
   await runProgram(program(), process.argv.slice(2))
-}
-
-/** Servers are tuned for one version of Node (decision 0007), which can be downloaded. */
-async function relaunchOnTestedNode(): Promise<void> {
-  const { findServerNode } = await import('@naru/launcher')
-  const { path } = await findServerNode().catch((error: Error) => {
-    console.error(`✗ ${error.message}`)
-    process.exit(1)
-  })
-  relaunchOn(path)
 }

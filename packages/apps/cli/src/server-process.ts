@@ -2,19 +2,12 @@
 import type { Logger } from '@naru/base'
 import { keepAlive } from '@naru/platform'
 import { createPinoLogger } from '@naru/runtime'
-import { isTestedNode, testedNodeMajor } from '@naru/runtime/v8-flags'
 
 /** Ends a shutdown that hangs with no launcher left to kill it. Above the launcher's timeout. */
 const orphanTimeoutMs = 35_000
 
 export function createLogger(level: string, format: string): Promise<Logger> {
   return createPinoLogger({ level, isPretty: isPrettyLog(format) })
-}
-
-export function warnOfUntestedNode(logger: Logger): void {
-  if (isTestedNode()) return
-  const hint = `use Node.js ${testedNodeMajor}; other versions run without the garbage collection settings that limit CPU and memory use`
-  logger.warn('node-not-tested', { version: process.versions.node, hint })
 }
 
 export function isPrettyLog(format: string): boolean {

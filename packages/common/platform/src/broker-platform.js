@@ -1,6 +1,6 @@
 /**
  * Keeps brokers off native Windows, where Node has no `O_DSYNC` and cannot flush a directory. This
- * module is JavaScript without dependencies, because a fresh checkout runs it on Node 20.
+ * module is JavaScript without dependencies, because any version of Node must be able to load it.
  */
 
 const message =

@@ -1,11 +1,8 @@
-import zlib from 'node:zlib'
 import { DecodeError } from '@naru/base'
 import * as fc from 'fast-check'
 import * as lz4 from 'lz4-napi'
 import * as snappy from 'snappy'
 import { describe, expect, it } from 'vitest'
-import { DecompressionLimitError } from './codec.ts'
-import { compress } from './compression.ts'
 import {
   compressLz4Block,
   compressSnappyBlock,
@@ -13,7 +10,6 @@ import {
   decompressSnappyBlock,
   lz4BlockSize,
 } from './portable-blocks.ts'
-import { portableZstdParts } from './portable-zstd.ts'
 
 /** Literals, and runs that are longer than one length field holds. */
 const inputs = fc
@@ -91,57 +87,4 @@ describe('the size of an LZ4 block', () => {
 it('an LZ4 block without the addon refers to the blocks before it', () => {
   const block = Buffer.from([0x01, 5, 0, 0x10, 0x21])
   expect(String(decompressLz4Block(block, 100, Buffer.from('a hello')))).toBe('hello!')
-})
-
-describe('zstd without support in Node', () => {
-  const content = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index).join())
-  const frame = compress('zstd', content)
-
-  const read = (bytes: Buffer, maxBytes = 2 ** 28) =>
-    Buffer.concat([...portableZstdParts(bytes)].map((part) => part.decompress(maxBytes)))
-
-  /** A frame of `count` run-length blocks of `size` bytes each. */
-  function runs(windowLog: number, count: number, size: number): Buffer {
-    const block = Buffer.alloc(4, 'a')
-    block.writeUIntLE((size << 3) | 2, 0, 3)
-    const blocks = Buffer.alloc(4 * count, block)
-    blocks[blocks.length - 4]! |= 1
-    return Buffer.concat([frame.subarray(0, 4), Buffer.of(0, (windowLog - 10) << 3), blocks])
-  }
-
-  it('decompresses up to the limit, and no further', () => {
-    expect(read(frame, content.length).equals(content)).toBe(true)
-    expect(() => read(frame, content.length - 1)).toThrow(DecompressionLimitError)
-  })
-
-  it('reads empty, small and skippable frames', () => {
-    const frames = ['', 'tea'].map((text) => compress('zstd', Buffer.from(text)))
-    const skippable = Buffer.from('532a4d1802000000ffff', 'hex')
-    expect(String(read(Buffer.concat([skippable, ...frames])))).toBe('tea')
-  })
-
-  it('reads a stream with the largest window, a checksum and distant matches', async () => {
-    const { ZSTD_c_windowLog, ZSTD_c_checksumFlag } = zlib.constants
-    const params = { [ZSTD_c_windowLog]: 27, [ZSTD_c_checksumFlag]: 1 }
-    const stream = zlib.createZstdCompress({ params })
-    stream.write(content)
-    const bytes = Buffer.concat(await stream.end(content).toArray())
-    expect(read(bytes).equals(Buffer.concat([content, content]))).toBe(true)
-  })
-
-  it('rejects a window that libzstd rejects', () => {
-    expect(() => read(runs(28, 1, 1))).toThrow('A zstd window must be')
-  })
-
-  it('needs no larger window than the content', () => {
-    expect(read(runs(27, 10_000, 1))).toHaveLength(10_000)
-  })
-
-  it('limits blocks times window over all frames of a batch', () => {
-    const split = (...frames: Buffer[]) => [...portableZstdParts(Buffer.concat(frames))]
-    const [level19, level22] = [runs(23, 2048, 128 << 10), runs(27, 320, 128 << 10)]
-    for (const bytes of [level19, level22]) expect(split(bytes)).toHaveLength(1)
-    expect(() => split(level22, level22)).toThrow('blocks times their window must be')
-    expect(() => split(runs(27, 250_000, 1))).toThrow('blocks times their window must be')
-  })
 })

@@ -6,7 +6,6 @@
 
 import zlib from 'node:zlib'
 import { type Codec, type CompressedPart, DecompressionLimitError } from './codec.ts'
-import { portableZstdParts } from './portable-zstd.ts'
 import { checkZstdFraming, zstdFrames } from './zstd-frame.ts'
 
 const streamOptions = { chunkSize: 256 << 10 }
@@ -15,15 +14,6 @@ const maxConcatenatedBytes = 16 << 20
 const maxTrustedRatio = 32
 /** Assumed for a payload that does not declare its size. JSON shrinks about sixfold. */
 const typicalRatio = 8
-
-const hasZstd = 'zstdCompressSync' in zlib
-/** False on Node 20. */
-const hasTransfer = 'transfer' in ArrayBuffer.prototype
-
-/** Why this runtime cannot write zstd, or undefined if it can. */
-export const zstdUnavailability: string | undefined = hasZstd
-  ? undefined
-  : 'zstd compression needs Node.js 22.15 or later'
 
 export const gzipCodec: Codec = {
   // zlib reads concatenated members by itself.
@@ -43,7 +33,6 @@ export const gzipCodec: Codec = {
 export const zstdCodec: Codec = {
   // Node stops after the first frame, and does not notice a truncated one.
   *split(bytes) {
-    if (!hasZstd) return yield* portableZstdParts(bytes)
     for (const { bytes: frame, contentBytes, windowBytes } of zstdFrames(bytes)) {
       const expectedBytes = contentBytes ?? frame.length * typicalRatio
       const { zstdDecompressSync, createZstdDecompress } = zlib
@@ -58,7 +47,6 @@ export const zstdCodec: Codec = {
   },
   checkFraming: checkZstdFraming,
   compress(bytes) {
-    if (!hasZstd) throw new Error(zstdUnavailability)
     return inOneChunk(bytes.length >>> 2, (chunkSize) =>
       zlib.zstdCompressSync(bytes, { chunkSize }),
     )
@@ -82,8 +70,7 @@ function inOneChunk(expectedBytes: number, call: (chunkSize: number) => Buffer):
   if (chunk.byteLength !== chunkSize) return output
   // Memory budgets count the whole backing store of a view.
   const keptBytes = chunkSize > length * 2 ? length : chunkSize
-  if (hasTransfer) return Buffer.from(chunk.transfer(keptBytes), 0, length)
-  return keptBytes < chunkSize ? Buffer.from(output) : output
+  return Buffer.from(chunk.transfer(keptBytes), 0, length)
 }
 
 /** ISIZE, the size of the last member (RFC 1952 §2.3.1). */

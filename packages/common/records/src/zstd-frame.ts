@@ -4,25 +4,18 @@ import { readMagic, skipSkippableFrame } from './codec.ts'
 
 export interface ZstdFrame {
   readonly bytes: Buffer
-  /** The position of the first block in `bytes`. */
-  readonly blocksStart: number
-  /** Zero for a skippable frame. */
-  readonly blockCount: number
   readonly windowBytes: number
   /** The size that the header declares. Streaming encoders, such as Java's, declare none. */
   readonly contentBytes?: number | undefined
-  /** The most that the blocks can hold. */
-  readonly maxContentBytes: number
 }
 
 const magic = 0xfd2fb528
-const maxBlockBytes = 128 << 10
 /** The limit of libzstd's streaming decoder (ZSTD_WINDOWLOG_LIMIT_DEFAULT), and so of Java's. */
 const maxWindowBytes = 2 ** 27
 /** A broker streams one large batch at a time, and each frame costs a trip to the thread pool. */
 const maxFrames = 512
-const blockTypes = { runLength: 1, compressed: 2 }
-const skippable = { blocksStart: 0, blockCount: 0, windowBytes: 0, maxContentBytes: 0 }
+const runLengthBlock = 1
+const skippable = { windowBytes: 0 }
 
 export function* zstdFrames(bytes: Buffer): Generator<ZstdFrame> {
   const reader = new ByteReader(bytes)
@@ -44,12 +37,12 @@ export function checkZstdFraming(bytes: Buffer): void {
 }
 
 /** Decodes a Window_Descriptor (RFC 8878 §3.1.1.1.2). */
-export function windowBytesOf(descriptor: number): number {
+function windowBytesOf(descriptor: number): number {
   return 2 ** (10 + (descriptor >> 3)) * (1 + (descriptor & 7) / 8)
 }
 
 function skipFrame(reader: ByteReader): Omit<ZstdFrame, 'bytes'> {
-  const { buffer, position: start } = reader
+  const { buffer } = reader
   readMagic(reader, 'zstd', magic)
   const descriptor = buffer.readUInt8(reader.advance(1))
   const isSingleSegment = (descriptor & 0x20) !== 0
@@ -59,24 +52,17 @@ function skipFrame(reader: ByteReader): Omit<ZstdFrame, 'bytes'> {
   const window = isSingleSegment ? 0 : buffer.readUInt8(reader.advance(1))
   reader.advance(dictionaryIdBytes)
   const contentSize = reader.bytes(contentSizeBytes).reduceRight((sum, byte) => sum * 256 + byte, 0)
-  const blocksStart = reader.position - start
-  let blockCount = 0
-  let maxContentBytes = 0
-  for (let isLast = false; !isLast; blockCount++) {
+  for (let isLast = false; !isLast;) {
     const blockHeader = buffer.readUIntLE(reader.advance(3), 3)
     const type = (blockHeader >> 1) & 3
-    reader.advance(type === blockTypes.runLength ? 1 : blockHeader >> 3)
-    maxContentBytes += type === blockTypes.compressed ? maxBlockBytes : blockHeader >> 3
+    reader.advance(type === runLengthBlock ? 1 : blockHeader >> 3)
     isLast = (blockHeader & 1) !== 0
   }
   const hasChecksum = (descriptor & 4) !== 0
   if (hasChecksum) reader.advance(4)
   const contentBytes = contentSize + (contentSizeBytes === 2 ? 256 : 0)
   return {
-    blocksStart,
-    blockCount,
     windowBytes: isSingleSegment ? contentBytes : windowBytesOf(window),
     contentBytes: contentSizeBytes === 0 ? undefined : contentBytes,
-    maxContentBytes,
   }
 }

@@ -25,7 +25,7 @@ function run(args: readonly string[], options: SpawnSyncOptions = {}) {
   return { pid, state: JSON.parse(String(stdout)) }
 }
 
-it('relaunches with the flags, keeping the pid and the arguments', { tags: 'tested-node' }, () => {
+it('relaunches with the flags, keeping the pid and the arguments', () => {
   const { pid, state } = run([script, 'a b', ''])
   expect(throughputFlags).not.toEqual([])
   expect(state).toEqual({ pid, flags: throughputFlags, args: ['a b', ''] })
@@ -48,6 +48,21 @@ it('enlarges a thread pool that is running already', { tags: 'procfs' }, () => {
   const threads = (env: NodeJS.ProcessEnv) => run([`${directory}/threads.mjs`], { env }).state
   expect(threads({})).toBeGreaterThan(32)
   expect(threads({ UV_THREADPOOL_SIZE: '2' })).toBeLessThan(32)
+})
+
+it('omits the flags that the V8 of a later Node does not know', () => {
+  const node = `${directory}/node`
+  const listing = 'Options:\\n  --expose-gc (a)\\n  --concurrent-array-buffer-sweeping (b)\\n'
+  writeFileSync(node, `#!/bin/sh\nprintf '${listing}'`, { mode: 0o755 })
+  const flagsWith = (execPath: string) => {
+    const source = `Object.defineProperty(process.versions, 'node', { value: '27.0.0' })
+      process.execPath = ${JSON.stringify(execPath)}
+      const { throughputFlags } = await import('${new URL('./v8-flags.ts', import.meta.url)}')
+      console.log(JSON.stringify(throughputFlags))`
+    return run(['--eval', source]).state
+  }
+  expect(flagsWith(process.execPath)).toEqual(throughputFlags)
+  expect(flagsWith(node)).toEqual(['--no-concurrent-array-buffer-sweeping', '--expose-gc'])
 })
 
 it('keeps the IPC channel of a forked process', async () => {

@@ -1,7 +1,6 @@
 /**
- * `npm start`, `npx` and bin/naru.js on an old Node run the program under a wrapper process.
- * That is the process a user kills, and it cannot forward SIGKILL. Without a wrapper the parent is
- * not watched, so `nohup` works.
+ * `npm start` and `npx` run the program under a wrapper process. That is the process a user kills,
+ * and it cannot forward SIGKILL. Without a wrapper the parent is not watched, so `nohup` works.
  */
 import { execFile } from 'node:child_process'
 

@@ -32,7 +32,6 @@ export {
   type ProcessExit,
 } from './processes/forked-server.ts'
 export { type Pause, pauseProcess, pauseWith } from './processes/pause.ts'
-export { findServerNode } from './processes/server-node.js'
 export { adminOptions, type DevSecurity, prepareSecurity } from './security/dev-security.ts'
 export {
   clientCommands,

@@ -4,7 +4,6 @@ import {
   compressionTypes,
   decompress,
   maxDecompressedBytes,
-  zstdUnavailability,
 } from '@naru/records'
 import type { CompressionTypes } from './constants.ts'
 import { KafkaJSNonRetriableError, KafkaJSNotImplemented } from './errors.ts'
@@ -52,8 +51,6 @@ export async function verifyCodecs(): Promise<void> {
 /** Throws if messages cannot be written with `type`. */
 export function requireWritable(type: CompressionType): void {
   if (type === 'none') return
-  if (type === 'zstd' && zstdUnavailability !== undefined)
-    throw new KafkaJSNotImplemented(zstdUnavailability)
   const id = compressionTypes.indexOf(type) as CodecId
   // The format of such a codec is unknown. If it encrypts, the built-in one would write plaintext.
   if (!failures.has(CompressionCodecs[id])) return

@@ -19,7 +19,7 @@
  */
 
 export type { SchemaSource, SchemaType } from '@naru/schemas'
-export { Temporal } from 'temporal-polyfill'
+export { Temporal } from './values/temporal.ts'
 export type { CompiledSchema } from './compile.ts'
 export { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
 export { SchemaError, SchemaRegistryError, SerializationError } from './errors.ts'

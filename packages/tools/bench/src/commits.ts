@@ -74,7 +74,8 @@ export async function installCommit(
   return {
     executable: executableIn(directory),
     brokerFlags: flags.throughputFlags ?? [],
-    sqlFlags: flags.serviceFlagsOf?.(process.versions.node, 'sql') ?? [],
+    // Earlier commits export only a function.
+    sqlFlags: flags.sqlFlags ?? flags.serviceFlagsOf?.(process.versions.node, 'sql') ?? [],
   }
 }
 

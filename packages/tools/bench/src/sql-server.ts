@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { Failure } from '@naru/cli-kit'
-import { serviceFlagsOf } from '@naru/runtime/v8-flags'
+import { sqlFlags } from '@naru/runtime/v8-flags'
 import { executable } from './executable.ts'
 import { startServer } from './server-process.ts'
 
-export const workingTree = { executable, sqlFlags: serviceFlagsOf(process.versions.node, 'sql') }
+export const workingTree = { executable, sqlFlags }
 
 /** Starts a SQL server whose queries read their sources from the beginning. */
 export function startSqlServer(

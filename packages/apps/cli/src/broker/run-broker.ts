@@ -9,7 +9,7 @@ import {
 import { exitCodes, Failure } from '@naru/cli-kit'
 import { installOptionalPackages } from '@naru/launcher/optional-packages'
 import { startBufferCollector } from '@naru/runtime'
-import { createLogger, stopRequested, warnOfUntestedNode } from '../server-process.ts'
+import { createLogger, stopRequested } from '../server-process.ts'
 import type { LoadedConfig } from './read-config.ts'
 import { asStartupFailure } from './startup-failure.ts'
 
@@ -24,7 +24,6 @@ export async function runBroker(
   } = {},
 ): Promise<void> {
   const logger = await createLogger(config.get('naru.log.level'), config.get('naru.log.format'))
-  warnOfUntestedNode(logger)
   if (ignoredVariables.length > 0) {
     logger.warn('variables-ignored', Object.fromEntries(ignoredVariables))
   }

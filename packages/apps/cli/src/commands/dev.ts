@@ -12,7 +12,6 @@ import {
   controllerCount,
   environmentWithRegistry,
   findBrokers,
-  findServerNode,
   firstPort,
   installServices,
   LocalCluster,
@@ -104,7 +103,6 @@ command.action(async (options) => {
   const controllerSpecs = planControllers(directory, existing, plan)
   const withPeers = prepareNodes(directory, [...controllerSpecs, ...specs])
   installServices(options.with ?? [])
-  const launch = { executable, node: await findServerNode() }
   const report = reportFor(options.json)(directory, security?.directory)
   let isStopping = false
   let keys: DevKeys | undefined
@@ -114,20 +112,20 @@ command.action(async (options) => {
   const paths = { directory, commandConfig: security?.commandConfig }
   const services = new LocalServices(
     selectServices({ with: options.with ?? [], console: options.console }),
-    { ...paths, ...launch, onExit: report.onServiceExit },
+    { ...paths, executable, onExit: report.onServiceExit },
   )
   const environment = () => ({ ...paths, services: services.locations })
   const registryUrl = services.urlOf('registry', options.port ?? firstPort(existing))
   // Separate from the brokers, which are all that the keys, the console and the demos control.
   const quorum = new LocalCluster(controllerSpecs.map(withPeers), {
-    ...launch,
+    executable,
     env: process.env,
     onExit: (exit) => {
       if (shouldReport()) report.onControllerExit(exit)
     },
   })
   const cluster = new LocalCluster(specs.map(withPeers), {
-    ...launch,
+    executable,
     env: await environmentWithRegistry(registryUrl, existing, security),
     onReady: (ready) => {
       if (shouldReport()) report.onBrokerReady(ready, elapsedMs())

@@ -7,7 +7,7 @@ import type { ServiceEntry } from '@naru/launcher/services'
 import { ConfigError } from '@naru/model'
 import { memoryLimitBytes, systemClock } from '@naru/platform'
 import { type ServiceConfig, startService, waitForCluster } from '@naru/service-kit'
-import { createLogger, stopRequested, warnOfUntestedNode } from '../server-process.ts'
+import { createLogger, stopRequested } from '../server-process.ts'
 import { serviceConfigReader } from './service-config.ts'
 import { serviceLoaders } from './service-loaders.ts'
 import type { ServiceStartOptions } from './service-options.ts'
@@ -34,7 +34,6 @@ async function run(entry: ServiceEntry, options: ServiceStartOptions): Promise<v
   const reread = serviceConfigReader(definition, entry.defaultPort, options)
   const config = await reread()
   const logger = (await createLogger(config['log.level'], config['log.format'])).child(entry.name)
-  warnOfUntestedNode(logger)
   const serviceOptions = { config, reread, logger, memoryLimitBytes: memoryLimitBytes() }
   const starting = waitForCluster(() => startService(definition, serviceOptions), {
     clock: systemClock,

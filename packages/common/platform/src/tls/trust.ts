@@ -50,10 +50,9 @@ export function trustOptions(ca?: Pem | readonly Pem[]): TrustOptions {
   return { ca: pem.replace(certificateBlock, rewrite), allowPartialTrustChain: true }
 }
 
-/** Empty before Node 22.15, which cannot list them. */
 function extraAuthorities(): string[] {
   if (!process.env['NODE_EXTRA_CA_CERTS']) return []
-  return process.getBuiltinModule('node:tls').getCACertificates?.('extra') ?? []
+  return process.getBuiltinModule('node:tls').getCACertificates('extra')
 }
 
 /** The certificates whose issuer is not among `blocks`, by their block. */

@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import { brokerVariables, throughputFlagsOf } from '@naru/runtime/v8-flags'
+import { brokerVariables, throughputFlags } from '@naru/runtime/v8-flags'
 import { ForkedServer, type LaunchOptions } from '../processes/forked-server.ts'
 import { RotatingLog } from '../processes/rotating-log.ts'
 import type { BrokerSpec } from './broker-specs.ts'
@@ -37,7 +37,7 @@ export class LocalBroker extends ForkedServer<ReadyMessage, { nodeId: number }> 
   constructor({ nodeId, file, settings }: BrokerSpec, options: BrokerLaunchOptions) {
     const args = ['start', '-c', file, ...settings.flatMap((setting) => ['--set', setting])]
     const output = new RotatingLog(join(dirname(file), logFileName))
-    const execArgv = options.brokerFlags ?? throughputFlagsOf(options.node?.version)
+    const execArgv = options.brokerFlags ?? throughputFlags
     const env = { ...brokerVariables, ...(options.env ?? process.env) }
     super({ args, execArgv, output }, { nodeId }, { ...options, env })
     this.nodeId = nodeId

@@ -2,7 +2,6 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { systemClock } from '@naru/platform'
-import type { NodeRuntime } from './server-node.js'
 import { isAnyBusy, startupTimeout } from './startup-timeout.ts'
 
 export interface ServerCommand {
@@ -16,8 +15,6 @@ export interface ServerCommand {
 export interface LaunchOptions {
   /** Path of the script that Node runs, normally that of `naru`. */
   readonly executable: string
-  /** Defaults to the Node of this process. */
-  readonly node?: NodeRuntime
   /** A command that replaces itself with Node, such as a shell that sets a limit first. */
   readonly wrapper?: readonly string[]
   /** Defaults to the environment of this process. */
@@ -42,6 +39,9 @@ export interface ProcessExit {
   /** Set if the launcher killed the process because it did not become ready in time. */
   readonly timedOutAfterMs?: number | undefined
 }
+
+/** Bun may run an application's tests, but not a server. */
+const node = 'bun' in process.versions ? 'node' : process.execPath
 
 const maxTailLines = 20
 const maxTailCharacters = 65_536
@@ -69,15 +69,9 @@ export class ForkedServer<Ready, Identity = object> {
     identity: Identity,
     options: LaunchOptions,
   ) {
-    const { executable, node, wrapper = [], env, reaperPipe, startupTimeoutMs } = options
+    const { executable, wrapper = [], env, reaperPipe, startupTimeoutMs } = options
     this.#output = output
-    const [program, ...words] = [
-      ...wrapper,
-      node?.path ?? process.execPath,
-      ...execArgv,
-      executable,
-      ...args,
-    ]
+    const [program, ...words] = [...wrapper, node, ...execArgv, executable, ...args]
     const child = spawn(program as string, words, {
       env,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', reaperPipe ?? 'ignore'],

@@ -16,7 +16,7 @@ export class LocalService extends ForkedServer<{ readonly url: string }> {
     super(
       {
         args,
-        execArgv: serviceFlagsOf(options.node?.version, name),
+        execArgv: serviceFlagsOf(name),
         output: new RotatingLog(logFile),
       },
       {},

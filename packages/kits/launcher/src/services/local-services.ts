@@ -9,7 +9,6 @@ import type { ServiceLocation } from '../control/protocol.ts'
 import { servicePort } from '../ports/port-layout.ts'
 import { isListening } from '../ports/port-lease.ts'
 import type { ProcessExit } from '../processes/forked-server.ts'
-import type { NodeRuntime } from '../processes/server-node.js'
 import { LocalService, serviceExitFailure } from './local-service.ts'
 import { type ServiceEntry, services as serviceTable } from './service-table.ts'
 
@@ -37,7 +36,6 @@ interface LocalServicesOptions {
   readonly directory: string
   /** Path of the `naru` script. */
   readonly executable: string
-  readonly node: NodeRuntime
   /** The properties with which services log in to a secured cluster. */
   readonly commandConfig?: string | undefined
   /** Called when a service that was ready exits unexpectedly. */
@@ -134,14 +132,14 @@ export class LocalServices {
     const filesDirectory = this.#createFilesDirectory(entry)
     if (filesDirectory) flags.push(`--set=${entry.filesSetting?.key}=${filesDirectory}`)
     this.#locations.set(name, { url: this.#listenerOf(entry, cluster.basePort), filesDirectory })
-    const { executable, node, commandConfig } = this.#options
+    const { executable, commandConfig } = this.#options
     const env = {
       ...process.env,
       NARU_PROFILE: '',
       NARU_COMMAND_CONFIG: commandConfig,
       [controlSocketVariable]: entry.isBuiltIn ? cluster.controlSocket : undefined,
     }
-    const server = new LocalService({ name, flags, logFile }, { executable, node, env })
+    const server = new LocalService({ name, flags, logFile }, { executable, env })
     this.#servers.set(name, server)
     server.onWaiting((reason) => warn(`the ${entry.description} waits for the cluster: ${reason}`))
     void server.exited.then((exit) => {

@@ -9,7 +9,6 @@ import { LocalCluster } from '../brokers/local-cluster.ts'
 import { type Ports, portsOf } from '../ports/port-layout.ts'
 import { leasePorts } from '../ports/port-lease.ts'
 import { isolatedEnv } from '../processes/forked-server.ts'
-import { findServerNode } from '../processes/server-node.js'
 import { type DevSecurity, prepareSecurity } from '../security/dev-security.ts'
 import { createTemporaryDirectory } from './temporary-directory.ts'
 import { TemporaryServices } from './temporary-services.ts'
@@ -63,7 +62,6 @@ export async function launchTemporaryCluster({
   isSecure = false,
 }: TemporaryClusterOptions): Promise<TemporaryCluster> {
   assertBrokerPlatform()
-  const node = await findServerNode()
   await using stack = new AsyncDisposableStack()
   const { basePort } = stack.use(await leasePorts(count))
   const { path: directory, reaperPipe } = stack.use(await createTemporaryDirectory('naru-cluster-'))
@@ -78,7 +76,6 @@ export async function launchTemporaryCluster({
   writeFiles(specs)
   const control = new LocalCluster(specs, {
     executable,
-    node,
     brokerFlags,
     env: isolatedEnv(),
     reaperPipe,
@@ -103,7 +100,7 @@ export async function launchTemporaryCluster({
   })
   const bootstrap = brokers.map(({ kafka }) => kafka).join(',')
   const env = { ...isolatedEnv(), NARU_PROFILE: '', NARU_COMMAND_CONFIG: security?.commandConfig }
-  const launch = { executable, node, env, reaperPipe, startupTimeoutMs, allowsExit }
+  const launch = { executable, env, reaperPipe, startupTimeoutMs, allowsExit }
   const services = stack.use(new TemporaryServices(bootstrap, directory, launch))
   return Object.assign(stack.move(), { bootstrap, brokers, directory, control, services, security })
 }

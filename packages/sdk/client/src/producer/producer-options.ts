@@ -1,4 +1,4 @@
-import { type CompressionType, compressionTypes, zstdUnavailability } from '@naru/records'
+import { type CompressionType, compressionTypes } from '@naru/records'
 import type { Acks } from '../encoded-batch.ts'
 import { NaruError } from '../errors.ts'
 import { checkOptions, is, type Rules } from '../validation.ts'
@@ -76,7 +76,5 @@ export function resolveSettings<K, V>(options: ProducerOptions<K, V>): ProducerS
   }
   if (options.transactionalId !== undefined && settings.acks !== 'all')
     throw new NaruError('NARU_INVALID', `acks must be all for transactions, got ${settings.acks}`)
-  if (settings.compression === 'zstd' && zstdUnavailability !== undefined)
-    throw new NaruError('NARU_INVALID', zstdUnavailability)
   return settings
 }

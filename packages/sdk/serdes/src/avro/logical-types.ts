@@ -1,5 +1,4 @@
 import { type AvroType, printJson } from '@naru/schemas/avro'
-import { Temporal } from 'temporal-polyfill'
 import { mismatch } from '../errors.ts'
 import { memoize } from '../memoize.ts'
 import { decimalFromBytes, decimalToBytes, maxDigits, toDecimal } from '../values/decimal.ts'

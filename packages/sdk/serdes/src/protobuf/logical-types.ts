@@ -1,4 +1,3 @@
-import { Temporal } from 'temporal-polyfill'
 import { mismatch } from '../errors.ts'
 import { decimalFromBytes, decimalToBytes, toDecimal } from '../values/decimal.ts'
 import { type Struct, toBytes, toInt32, toInt64 } from '../values/primitives.ts'

@@ -1,6 +1,5 @@
 /** Dates and times, which all formats store as a count of some unit since an origin. */
 import { isDate } from 'node:util/types'
-import { Temporal } from 'temporal-polyfill'
 import { mismatch } from '../errors.ts'
 import { tagOf, toInt64 } from './primitives.ts'
 

@@ -1,4 +1,3 @@
-import type { Temporal } from 'temporal-polyfill'
 import type { Decimal } from './decimal.ts'
 
 /** A decoded value of any format. docs/reference/SERDES.md has the mapping. */
