@@ -7,8 +7,9 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { apiReports } from './release/api-report.ts'
+import { apiReports } from './api/typescript.ts'
 import { buildPackages, packAll } from './release/build.ts'
+import { packProduct } from './release/product.ts'
 import { buildPythonDistributions } from './release/python.ts'
 import { changelogAt, filesAt } from './release/version.ts'
 import { root } from './release/workspaces.ts'
@@ -61,6 +62,7 @@ async function buildTarballs(): Promise<void> {
     if (read(path) !== report) throw new Error(`${path} is out of date: run npm run api`)
   }
   packAll(packages, dist)
+  packProduct(packages, dist)
 }
 
 /** Only tracked files, so that the context holds no local data or keys. */

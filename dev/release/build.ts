@@ -50,7 +50,10 @@ export async function buildPackages(
 }
 
 /** Writes a tarball of each package to `destination`. */
-export function pack(packages: readonly BuiltPackage[], destination: string): void {
+export function pack(
+  packages: readonly Pick<BuiltPackage, 'directory'>[],
+  destination: string,
+): void {
   fs.mkdirSync(destination, { recursive: true })
   const directories = packages.map(({ directory }) => directory)
   const args = ['pack', '--loglevel=error', `--pack-destination=${destination}`, ...directories]

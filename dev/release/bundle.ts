@@ -1,6 +1,6 @@
 /**
- * Turns the ES modules of a library into a few CommonJS files for the oldest supported Node. That
- * is the one format that `import`, `require`, Jest and bundlers all load, so no class exists twice.
+ * Turns the ES modules of a library into a few CommonJS files. That is the one format that
+ * `import`, `require`, Jest and bundlers all load, so no class exists twice.
  */
 import * as fs from 'node:fs'
 import { isBuiltin } from 'node:module'
@@ -8,19 +8,23 @@ import { dirname, isAbsolute, join, relative } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { libraryProtos } from '../../packages/common/schemas/src/protobuf/library-protos.ts'
 import type { LinkedTarball } from './linker.ts'
-import { lowerBuiltIns, lowerDisposeSymbols, oldestNode } from './lowering.ts'
 import { optionalPeers } from './manifest.ts'
+import { withSandboxGlobals } from './sandbox.ts'
 import type { Tarball } from './tarballs.ts'
-import { isOwn, root } from './workspaces.ts'
+import { isOwn, oldestNode, root } from './workspaces.ts'
 
 /** Packages that have only ES modules, which Jest cannot load, are copied into the bundle. */
-const inlinedPackages = ['p-limit', 'temporal-polyfill']
+const inlinedPackages = ['p-limit']
 
 /** Entry points that load when first used, because only a client that logs in or uses TLS does. */
 const lazyImports =
   /^let (\w+) = (require\("@naru\/internal\/(?:sasl|platform\/(?:config-providers|http|key-material|trust))"\));$/gm
 
 const protosModule = 'schemas/src/protobuf/library-protos.js'
+
+/** On an older Node, a library would load, and fail only when it needs a newer built-in. */
+const nodeCheck = `if (Number.parseInt(process.versions.node, 10) < ${oldestNode} && !process.versions.bun)
+  throw new Error("Naru's libraries require Node.js ${oldestNode} or later, got " + process.versions.node);`
 
 const location = /\bimport\.meta\.(url|filename|dirname)\b/g
 const createRequire = /\bcreateRequire\(import\.meta\.url\)(\(['"])?/g
@@ -45,7 +49,6 @@ export async function bundleLibrary(
     cwd: directory,
     input: Object.fromEntries(entries.map((module) => [module, join(base, `${module}.js`)])),
     platform: 'node',
-    transform: { target: `node${oldestNode}` },
     resolve: { modules: [join(root, 'node_modules')] },
     treeshake: { moduleSideEffects: (id) => id.startsWith(`${base}/`) },
     plugins: [modulesPlugin(linked, directory, base)],
@@ -64,6 +67,7 @@ export async function bundleLibrary(
     // Errors take their names from their classes.
     keepNames: true,
     comments: false,
+    intro: ({ isEntry }) => (isEntry ? nodeCheck : ''),
     generatedCode: { symbols: false },
     minifyInternalExports: false,
     chunkFileNames: ({ isDynamicEntry }) => `src/chunks/${isDynamicEntry ? '[name]' : 'shared'}.js`,
@@ -103,7 +107,6 @@ function modulesPlugin(
       const isInlined =
         isAbsolute(id) ||
         inlinedPackages.includes(id) ||
-        id.startsWith('@oxc-project/runtime/') ||
         !(modules.has(importer) || isBuiltin(id) || isOwn(id))
       return isInlined ? null : { id, external: true }
     },
@@ -111,7 +114,7 @@ function modulesPlugin(
       if (id.endsWith(protosModule))
         return `export const libraryProtos = ${JSON.stringify(libraryProtos)}`
       const text = modules.get(id)
-      return text && lowerBuiltIns(withLocation(withRequire(text), relative(base, id)))
+      return text && withSandboxGlobals(withLocation(withRequire(text), relative(base, id)))
     },
   }
 }
@@ -136,7 +139,7 @@ function finishChunk(fileName: string, code: string): string {
   // An application's bundle may be an ES module, which has no `__dirname`.
   const directory = `typeof __dirname === "string" ? __dirname : "."`
   return (
-    withLazyImports(lowerDisposeSymbols(code))
+    withLazyImports(code)
       .replaceAll('__packageRoot', `${directory}, "${relative(dirname(fileName), '.')}"`)
       // Jest supports `import()` only with a flag.
       .replace(/\bimport\(("[^"]+")\)/g, 'Promise.resolve().then(() => require($1))')

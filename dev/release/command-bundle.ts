@@ -8,7 +8,7 @@ import type { LinkedTarball } from './linker.ts'
 import type { Tarball } from './tarballs.ts'
 
 /** What the executable imports. The executable stays as it is, because any Node must parse it. */
-const mainModules = ['src/main.js', 'src/checkout-loader.js']
+const mainModules = ['bin/check-node.js', 'src/main.js', 'src/checkout-loader.js']
 /** A module that is started as a worker or a child process exports its own URL. */
 const ownUrl = /^export const \w+ = import\.meta\.url;$/m
 const location = /\bimport\.meta\.(url|filename|dirname|main)\b/g

@@ -1,7 +1,6 @@
-import { oldestNode } from './lowering.ts'
 import { cli, kafkajs, type Tarball } from './tarballs.ts'
 import { aliasVersion } from './version.ts'
-import { isOwn } from './workspaces.ts'
+import { isOwn, oldestNode } from './workspaces.ts'
 
 /**
  * The dependencies that an application installs only if it uses a feature, with that feature. They
@@ -43,8 +42,7 @@ export function manifestOf(
     description: main?.description ?? "The code that Naru's packages share; not a public API",
     license: (main ?? members[0])?.license,
     type: isLibrary ? 'commonjs' : 'module',
-    // The command is a dependency of `@naru/testing`, which finds a newer Node for it.
-    engines: { node: isLibrary || name === cli ? `>=${oldestNode}` : '>=26' },
+    engines: { node: `>=${oldestNode}` },
     bin: main?.bin,
     // For tools that do not read `exports`.
     ...(index && { main: `${index}.js`, types: `${index}.d.ts` }),
@@ -55,6 +53,12 @@ export function manifestOf(
       peerDependenciesMeta: sortedObject(peers.map(([peer]) => [peer, { optional: true }])),
     }),
   }
+}
+
+/** The third-party dependencies of the package `naru`, which the root's manifest must state. */
+export function productDependencies(tarballs: readonly Tarball[]): object {
+  const required = tarballs.filter(({ isOptional }) => !isOptional)
+  return sortedObject(required.flatMap(declaredBy).filter(([name]) => !isOwn(name)))
 }
 
 type Dependency = readonly [name: string, version: string]

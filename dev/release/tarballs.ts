@@ -9,7 +9,7 @@ export interface Tarball {
   readonly members: readonly Workspace[]
   /** Has large dependencies and is loaded on demand, or is installed under an alias. */
   readonly isOptional: boolean
-  /** Is loaded by applications, on their runtime, and is therefore released as a bundle. */
+  /** Is loaded by applications, and is therefore released as a bundle. */
   readonly isLibrary: boolean
 }
 

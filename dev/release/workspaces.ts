@@ -3,6 +3,11 @@ import { dirname, join } from 'node:path'
 
 export const root = join(import.meta.dirname, '../..')
 
+/** The major version that the root's manifest requires. */
+export const oldestNode: number = Number(
+  JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).engines.node.slice('>='.length),
+)
+
 export interface Workspace {
   readonly name: string
   /** The directory under packages/. */

@@ -48,9 +48,10 @@ beforeAll(async () => {
     addExpectations(['naru', ...path].join(' '), await helpOf(path))
 
   // Follow the guide, in a new home directory.
-  const steps = ['The naru command', 'Shell completion'].flatMap((heading) =>
-    commandsOf('docs/guides/INSTALL.md', heading),
-  )
+  const steps = [
+    ...commandsOf('docs/guides/INSTALL.md', 'The naru command'),
+    ...commandsOf('docs/reference/COMMAND-LINE.md', 'Shell completion'),
+  ]
   await run('sh', ['-ec', steps.join('\n')], { cwd: root, env })
 })
 

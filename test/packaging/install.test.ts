@@ -1,19 +1,19 @@
 // Builds the packages once, and installs the tarballs in empty projects outside the repository, as
-// docs/guides/INSTALL.md describes. Third-party dependencies come from npm's cache or the registry.
+// docs/reference/PACKAGES.md describes. Third-party packages come from npm's cache or the registry.
 import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, delimiter, dirname, join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { clientReportPaths } from '../../dev/api/clients.ts'
+import { apiReports } from '../../dev/api/typescript.ts'
 import { entryPoints } from '../../dev/entry-points.ts'
-import { apiReports } from '../../dev/release/api-report.ts'
 import { type BuiltPackage, buildPackages, packAll } from '../../dev/release/build.ts'
 import { assembleDevImage, assembleImage } from '../../dev/release/image.ts'
-import { supportedLibs } from '../../dev/release/lowering.ts'
 import { planTarballs } from '../../dev/release/tarballs.ts'
-import { publicSubpaths, readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
+import { readWorkspaces, root, unscoped } from '../../dev/release/workspaces.ts'
 import { corrupt, runUseCase } from '../support/use-case.ts'
 import { Project } from './project.ts'
 import { testRuntimes } from './runtimes.ts'
@@ -34,16 +34,6 @@ let packages: BuiltPackage[]
 function tarballOf(name: string): string {
   const [file] = fs.globSync(`${vendor}/**/naru-${unscoped(name)}-[0-9]*.tgz`)
   return file as string
-}
-
-/** Returns a directory with the programs from `path` that a download needs. */
-function withoutNode(path: readonly string[]): string {
-  const bin = fs.mkdtempSync(join(directory, 'bin-'))
-  for (const name of ['npm', 'tar', 'gzip']) {
-    const program = path.map((entry) => join(entry, name)).find((file) => fs.existsSync(file))
-    fs.symlinkSync(program as string, join(bin, name))
-  }
-  return bin
 }
 
 beforeAll(async () => {
@@ -71,7 +61,7 @@ describe('tarballs', () => {
 
   it('match the reports in api/', () => {
     const stored = fs
-      .globSync('api/*', { cwd: root })
+      .globSync('api/*', { cwd: root, exclude: clientReportPaths })
       .map((path) => [path, fs.readFileSync(join(root, path), 'utf8')])
     const reports = Object.fromEntries(apiReports(packages, staging))
     expect(reports, 'if the change is intended, run npm run api').toEqual(
@@ -114,7 +104,7 @@ describe('a project with only the client', () => {
   it('loads neither codecs nor security mechanisms before they are used', async () => {
     const script = `require('@naru/client'); console.log(Object.keys(require.cache).join('\\n'))`
     const loaded = await project.run('node', ['--input-type=commonjs', '-e', script])
-    expect(loaded).not.toMatch(/\/(fzstd|undici|sasl|tls|http)\/|grpc/)
+    expect(loaded).not.toMatch(/\/(undici|sasl|tls|http)\/|grpc/)
   })
 
   it('names the packages that the gRPC transport needs', async () => {
@@ -145,22 +135,15 @@ describe('a project with only the client', () => {
 
 describeTracers(join(directory, 'tracers'), tarballOf)
 
-describe('a project that has replaced kafkajs as docs/guides/KAFKAJS.md describes', () => {
+describe('a project that has replaced kafkajs', () => {
   const project = new Project(join(directory, 'alias'))
   const program = `new Kafka({ brokers: ['127.0.0.1:1'], retry: { retries: 0 }, logLevel: 0 })
     .admin().listTopics().catch((error) => error.cause instanceof KafkaJSConnectionError)`
 
   beforeAll(async () => {
     project.write('package.json', '{}')
-    const guide = fs.readFileSync(join(root, 'docs/guides/KAFKAJS.md'), 'utf8')
-    const [, steps = ''] = /# In your project\n([\s\S]*?)```/.exec(guide) ?? []
-    const settings = ['npm_config_prefer_offline=true', 'npm_config_ignore_scripts=true']
-    await project.run('env', [
-      ...settings,
-      'bash',
-      '-ec',
-      steps.replaceAll('/path/to/checkout/dist', vendor),
-    ])
+    const libraries = ['@naru/client', '@naru/internal'].map(tarballOf)
+    await project.install([...libraries, `kafkajs@file:${tarballOf('@naru/kafkajs')}`])
   })
 
   it.each([
@@ -207,51 +190,8 @@ describe('a project that has replaced kafkajs as docs/guides/KAFKAJS.md describe
   })
 })
 
-it('the libraries use only the built-ins of the oldest Node, and those that the build supplies', async () => {
-  const project = new Project(join(directory, 'oldest'))
-  const files = tarballs.flatMap(({ isLibrary, main }) =>
-    isLibrary && main
-      ? publicSubpaths(main).map((subpath) =>
-          join(root, main.path, main.exports[subpath] as string),
-        )
-      : [],
-  )
-  const compilerOptions = { lib: supportedLibs, typeRoots: [toolchain.pathOf('@types')] }
-  // Vitest's types would bring those of the checkout's Node.
-  const checked = files.filter((file) => !file.endsWith('vitest.ts'))
-  const config = {
-    extends: join(root, 'tsconfig.json'),
-    include: [],
-    files: checked,
-    compilerOptions,
-  }
-  project.write('tsconfig.json', JSON.stringify(config))
-  const errors = await project.run(join(root, 'node_modules/.bin/tsc'), [], { status: 2 })
-  // The first two files test whether the function exists, and only the command calls `execve`.
-  const expected =
-    /zlib-codecs\.ts.*(zstd|'transfer')|trust\.ts.*'getCACertificates'|v8-flags\.ts.*'execve'/i
-  expect(errors.split('\n').filter((line) => /^\S/.test(line) && !expected.test(line))).toEqual([])
-})
-
 describe('a program that uses the alias, the client and the serdes', () => {
   testRuntimes(new Project(join(directory, 'portable')), toolchain, tarballOf)
-})
-
-it('a newcomer gets a passing test by following docs/tutorials/FIRST-TEST.md', async () => {
-  const project = new Project(join(directory, 'newcomer'))
-  const guide = fs.readFileSync(join(root, 'docs/tutorials/FIRST-TEST.md'), 'utf8')
-  // The tarballs exist already.
-  const steps = guide.slice(guide.indexOf('## Create a project'))
-  const blocks = /(?:this as `(.+)`:\n\n)?```\w+\n([\s\S]*?)```/g
-  let output = ''
-  for (const [, file, code = ''] of steps.matchAll(blocks)) {
-    if (file !== undefined) project.write(file, code)
-    else {
-      const script = code.replaceAll('/path/to/naru/dist', vendor)
-      output += await project.run('env', ['npm_config_prefer_offline=true', 'bash', '-ec', script])
-    }
-  }
-  expect(output).toMatch(/pass 1\b[\s\S]*fail 0\b/)
 })
 
 describe('a project with the required tarballs', () => {
@@ -286,17 +226,14 @@ describe('a project with the required tarballs', () => {
     for (const path of readmes) expect(project.read(path), path).not.toMatch(/\]\((?!https:|#)/)
   })
 
-  it.each(['node20', 'node26'] as const)(
-    'gets the same exports from require and import on %s',
-    async (runtime) => {
-      const script = `const names = ${JSON.stringify(publicEntryPoints)}
+  it('gets the same exports from require and import', async () => {
+    const script = `const names = ${JSON.stringify(publicEntryPoints)}
       const required = names.map((name) => require(name))
       Promise.all(names.map((name) => import(name))).then((imported) => console.log(required.flatMap(
         (exports, i) => Object.keys(exports).filter((key) => imported[i][key] !== exports[key]))))`
-      const args = ['--input-type=commonjs', '-e', script]
-      expect(await project.run(toolchain.executableOf(runtime), args)).toBe('[]\n')
-    },
-  )
+    const args = ['--input-type=commonjs', '-e', script]
+    expect(await project.run('node', args)).toBe('[]\n')
+  })
 
   it('has the native addons for its brokers', async () => {
     const script = `const { compress } = require('@naru/internal/records')
@@ -306,37 +243,20 @@ describe('a project with the required tarballs', () => {
     expect(output).toMatch(/crc32.*lz4.*snappy/)
   })
 
-  it.each([
-    { runtime: 'node20', source: 'a download' },
-    { runtime: 'node22', source: 'the PATH' },
-  ] as const)(
-    'starts brokers from Jest on $runtime, with a Node from $source',
-    async ({ runtime, source }) => {
-      project.copy('cluster.cjs')
-      const cache = join(directory, `cache-${runtime}`)
-      const isDownloaded = source === 'a download'
-      const others = (process.env['PATH'] ?? '').split(delimiter)
-      const path = isDownloaded ? [withoutNode(others)] : [dirname(process.execPath), ...others]
-      const bin = dirname(toolchain.executableOf(runtime))
-      const variables = [`XDG_CACHE_HOME=${cache}`, `PATH=${[bin, ...path].join(delimiter)}`]
-      const output = await project.run('env', [
-        ...variables,
-        ...toolchain.jest(runtime, 'cluster.cjs'),
-      ])
-      expect(output).toContain('1 passed')
-      expect(fs.existsSync(cache)).toBe(isDownloaded)
-    },
-  )
+  it('starts brokers from Jest', async () => {
+    project.copy('cluster.cjs')
+    expect(await project.run('env', toolchain.jest('cluster.cjs'))).toContain('1 passed')
+  })
 
   it('passes the Jest example of docs/guides/TEST-CLUSTERS.md', async () => {
     const guide = fs.readFileSync(join(root, 'docs/guides/TEST-CLUSTERS.md'), 'utf8')
     project.write('guide.cjs', /With Jest[\s\S]*?```js\n([\s\S]*?)```/.exec(guide)?.[1] ?? '')
-    expect(await project.run('env', toolchain.jest('node26', 'guide.cjs'))).toContain('1 passed')
+    expect(await project.run('env', toolchain.jest('guide.cjs'))).toContain('1 passed')
   })
 
   it('lets Jest exit if a cluster starts after its hook has timed out', async () => {
     project.copy('unclosed.cjs')
-    const output = await project.run('env', toolchain.jest('node26', 'unclosed.cjs'), { status: 1 })
+    const output = await project.run('env', toolchain.jest('unclosed.cjs'), { status: 1 })
     expect(output).toContain('Exceeded timeout of 1 ms for a hook')
     const cluster = JSON.parse(fs.readFileSync(join(project.path, 'unclosed.json'), 'utf8'))
     await expect.poll(() => fs.existsSync(cluster.directory), { timeout: 60_000 }).toBe(false)
@@ -398,13 +318,17 @@ describe('a project with the required tarballs', () => {
     expect(await project.run('node', args, { status: 1 })).toBe(
       '✗ naru requires Node.js 26 or later, got 24.21.0\n',
     )
+    const program = ['--import=./node24.js', '-e', `require('@naru/client')`]
+    expect(await project.run('node', program, { status: 1 })).toContain(
+      "Error: Naru's libraries require Node.js 26 or later, got 24.21.0",
+    )
   })
 
   // Runs last, so that the other tests show that they need no optional package.
   it('names a missing optional package, and loads every module once all are installed', async () => {
     const query = ['--no-install', 'naru', 'sql', '--batch', '-e', 'SELECT 1']
     const output = await project.run('npx', query, { status: 2 })
-    expect(output).toContain('requires the package @naru/sql-batch')
+    expect(output).toContain('Add @naru/sql-batch to the project')
     await project.install(fs.globSync(join(vendor, 'optional/*.tgz')))
     await project.importEveryModule()
   })

@@ -4,12 +4,14 @@ import * as fs from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'vitest'
+import { newcomerEnvironment } from '../readme/fresh-clone.ts'
 
-const env = {
-  ...process.env,
+export const env = {
+  ...newcomerEnvironment(),
+  npm_config_prefer_offline: 'true',
   npm_config_audit: 'false',
   npm_config_update_notifier: 'false',
-  PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter),
+  PATH: [dirname(process.execPath), newcomerEnvironment()['PATH']].join(delimiter),
 }
 
 /** A user's npm project. */
@@ -42,7 +44,7 @@ export class Project {
   async install(tarballs: readonly string[]): Promise<void> {
     if (this.files('package.json').length === 0) this.write('package.json', '{ "type": "module" }')
     this.write('.npmrc', '@naru:registry=unpublished\n')
-    const flags = ['--prefer-offline', '--ignore-scripts', '--no-audit']
+    const flags = ['--ignore-scripts']
     await this.run('npm', ['install', ...flags, ...tarballs])
   }
 

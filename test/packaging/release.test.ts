@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { Linker } from '../../dev/release/linker.ts'
-import { manifestOf } from '../../dev/release/manifest.ts'
+import { manifestOf, productDependencies } from '../../dev/release/manifest.ts'
 import { planTarballs, type Tarball } from '../../dev/release/tarballs.ts'
 import { aliasVersion, changelogAt, filesAt, pythonVersion } from '../../dev/release/version.ts'
 import { readWorkspaces, root, unscoped, type Workspace } from '../../dev/release/workspaces.ts'
@@ -41,6 +41,10 @@ describe('tarball plan', () => {
         .sort()
         .join(' '),
     ).toBe('cli client connect-api data internal serdes streams testing')
+  })
+
+  it("has the third-party dependencies of the required tarballs in the root's manifest", () => {
+    expect(JSON.parse(read('package.json')).dependencies).toEqual(productDependencies(required))
   })
 
   it('includes the connector of the pipeline demo in the command', () => {

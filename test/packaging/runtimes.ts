@@ -17,14 +17,12 @@ export function testRuntimes(
   const variables: string[] = []
   const clusters = new AsyncDisposableStack()
 
-  const expectedOn = (runtime: Runtime) => ({
+  const expected = JSON.stringify({
     alias: {
       codecs: ['None', 'GZIP', 'Snappy', 'LZ4'],
       tags: ['a', 'b'],
       partitions: [{ partition: 0, offset: '4', metadata: null }],
-      zstd: /^node2[02]$/.test(runtime)
-        ? 'KafkaJSNotImplemented: zstd compression needs Node.js 22.15 or later'
-        : 'written',
+      zstd: 'written',
     },
     client: {
       jobs: ['{"id":1}', '{"id":9007199254740993}'],
@@ -46,18 +44,11 @@ export function testRuntimes(
     const flags = runtime === 'bun' ? ['--no-install'] : []
     const command = [...variables, toolchain.executableOf(runtime), ...flags, script]
     const output = await project.run('env', command, { cwd: dirname(script) })
-    expect(output).toBe(`${JSON.stringify(expectedOn(runtime))}\n`)
+    expect(output).toBe(`${expected}\n`)
   }
 
   beforeAll(async () => {
-    for (const file of [
-      'main.cjs',
-      'main.mjs',
-      'jest.cjs',
-      'jsdom.cjs',
-      'no-dispose.cjs',
-      'scenario.cjs',
-    ]) {
+    for (const file of ['main.cjs', 'main.mjs', 'jest.cjs', 'jsdom.cjs', 'scenario.cjs']) {
       project.copy(file)
     }
     project.write('package.json', '{}')
@@ -88,23 +79,19 @@ export function testRuntimes(
 
   afterAll(() => clusters.disposeAsync())
 
-  describe.each(['node20', 'node22', 'node24', 'node26', 'bun'] as const)('on %s', (runtime) => {
+  describe.each(['node', 'bun'] as const)('on %s', (runtime) => {
     it.each(['main.cjs', 'main.mjs'])('runs %s', (file) =>
       expectToWork(runtime, join(project.path, file)),
     )
   })
 
-  it('runs without Symbol.dispose and Symbol.asyncDispose', () =>
-    expectToWork('node20', join(project.path, 'no-dispose.cjs')))
-
-  it.each(['node20', 'node26'] as const)('runs under Jest on %s', async (runtime) => {
-    const expected = `EXPECTED=${JSON.stringify(expectedOn(runtime))}`
-    const command = [...variables, expected, ...toolchain.jest(runtime, 'jest.cjs')]
+  it('runs under Jest', async () => {
+    const command = [...variables, `EXPECTED=${expected}`, ...toolchain.jest('jest.cjs')]
     expect(await project.run('env', command)).toContain('3 passed')
   })
 
   it("runs in Jest's jsdom environment, also with fake timers", async () => {
-    const command = [...variables, ...toolchain.jest('node20', 'jsdom.cjs')]
+    const command = [...variables, ...toolchain.jest('jsdom.cjs')]
     expect(await project.run('env', command)).toContain('2 passed')
   })
 
@@ -113,6 +100,6 @@ export function testRuntimes(
     ['rolldown', 'main.mjs'],
     ['webpack', 'main.cjs'],
   ] as const)('runs without node_modules when %s has bundled %s', async (bundler, entry) => {
-    await expectToWork('node20', await toolchain.bundle(bundler, project, entry))
+    await expectToWork('node', await toolchain.bundle(bundler, project, entry))
   })
 }

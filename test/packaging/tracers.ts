@@ -20,7 +20,7 @@ import { Project } from './project.ts'
 const dependencies = {
   '@msgpack/msgpack': '3.1.3',
   '@opentelemetry/api': '1.10.0',
-  '@opentelemetry/instrumentation-kafkajs': '0.33.0',
+  '@opentelemetry/instrumentation-kafkajs': '0.36.0',
   'dd-trace': '6.24.0',
   kafkajs: '2.2.4',
 }

@@ -20,8 +20,8 @@ it('a broker with an s3: URL names the package that is not installed', async () 
   const { code, stderr } = await naru(['start', ...settings.flatMap((it) => ['--set', it])], {
     env: { NODE_OPTIONS: `--import="data:text/javascript,${encodeURIComponent(uninstall)}"` },
   })
-  expect(stderr).toContain('An s3: URL requires the package @naru/s3-store')
-  expect(stderr).toContain('docs/guides/INSTALL.md')
+  expect(stderr).toContain('An s3: URL needs the AWS SDK, which is not installed')
+  expect(stderr).toContain('Add @naru/s3-store to the project')
   expect(stderr).not.toContain('ERR_MODULE_NOT_FOUND')
   expect(code).toBe(2)
 })

@@ -50,7 +50,7 @@ async function useClient({ connect, defineTopic, NaruError }, client) {
     const handle = async ({ value }) => void (jobs.push(String(value)) === 2 && resolve())
     queue.process(topic, handle, { autoOffsetReset: 'earliest' }).catch(reject)
   })
-  await queue[Symbol.asyncDispose ?? Symbol.for('nodejs.asyncDispose')]()
+  await queue[Symbol.asyncDispose]()
   const ids = []
   const options = { from: 'earliest', untilEnd: true, valueDeserializer: json }
   for await (const { value } of client.consume(topic, options)) ids.push(String(value.id))

@@ -12,7 +12,7 @@ const readOnlyVerbs =
 const withoutCondition: Readonly<Record<string, RegExp>> = {
   'run a process': /^(dev|top|demo .*|(.* )?start|connect run|sql shell)$/,
   'read or write records': /^(produce|consume|events)$/,
-  'need no cluster': /^(errors|version|completion|security init|storage copy)$/,
+  'need no cluster': /^(add|errors|version|completion|security init|storage copy)$/,
   'change the cluster as a whole':
     /^(cluster .*|storage replace|quorum (move|transfer|recover|rejoin))$/,
   'move replicas or leaders':

@@ -260,6 +260,9 @@ export const sections: Readonly<Record<string, CommandTable>> = {
     top: () => import('./commands/top.ts'),
     events: () => import('./commands/events.ts'),
   },
+  'Develop:': {
+    add: () => import('./commands/add.ts'),
+  },
   'Reference:': {
     errors: () => import('./commands/errors.ts'),
     version: () => import('./commands/version.ts'),

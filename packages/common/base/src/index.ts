@@ -70,6 +70,7 @@ export {
   SharedLimit,
   type SharedLimitOptions,
 } from './shared-limit.ts'
+export { shellWord } from './shell-word.ts'
 export { sleep } from './sleep.ts'
 export type { EvictionCause, MemoryHolder } from './slow-client-monitor.ts'
 export type { AttachedShard, ShardStatus, Supervisor } from './supervisor.ts'

@@ -101,7 +101,7 @@ const table = {
   ],
   INSTALLATION_FAILED: [
     'NARU-DEV-006',
-    'A checkout could not install the packages that a command or a service needs',
+    'npm could not install the packages that a command or a service needs',
     "Correct the cause in npm's output, and run the command again",
   ],
   GUARANTEE_VIOLATED: [

@@ -1,5 +1,6 @@
 /** Does not load the client, which `@naru/cli-kit/client` adds. */
 
+export { shellWord } from '@naru/base'
 export { exitCodes, exitCodesText } from './exit-codes.ts'
 export {
   configFailure,
@@ -38,7 +39,6 @@ export { RowStream } from './output/row-stream.ts'
 export { planLine, printHint, setColor, styled, successLine, warn } from './output/style.ts'
 export { quantile } from './quantile.ts'
 export { flagSetting, readConfigFile, readProperties, type StartOptions } from './settings.ts'
-export { shellWord } from './shell-word.ts'
 export { suggestion } from './suggestion.ts'
 export { type Confirmation, confirm } from './terminal/confirmation.ts'
 export { interruptSignal } from './terminal/interruption.ts'

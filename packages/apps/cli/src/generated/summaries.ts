@@ -124,6 +124,7 @@ export const summaries = {
   'quota remove': {"arguments":"","description":"remove the quotas of a user or client id"},
   'top': {"arguments":"","description":"live dashboard: brokers, topics, throughput, lag, events"},
   'events': {"arguments":"","description":"show cluster events: elections, ISR changes, fencing, topics, reassignments"},
+  'add': {"arguments":"<package...>","description":"add Naru's TypeScript libraries to an npm project"},
   'errors': {"arguments":"[code]","description":"explain an error code, or list all codes"},
   'version': {"arguments":"","description":"print the Naru and Node versions and the platform"},
   'completion': {"arguments":"<shell>","description":"print the completion script for a shell"},

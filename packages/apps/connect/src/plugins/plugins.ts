@@ -12,6 +12,7 @@ import {
   type TransformPlugin,
 } from '@naru/connect-api'
 import { ConfigError, nearestName } from '@naru/model'
+import { installationHint, missingDependencies } from '@naru/platform/optional-packages'
 import { predicates, transformations } from '../transforms/index.ts'
 import { type CatalogEntry, catalog } from './catalog.ts'
 import { checkedConverter, checkedTransform } from './contracts.ts'
@@ -64,7 +65,9 @@ export class Plugins implements PluginLists {
     const thirdParty = await Promise.all(pluginPath.map(packagesIn))
     const connectors = catalog.map((entry) => ({
       ...entry,
-      isInstalled: () => locate(entry.package) !== undefined,
+      isInstalled: () =>
+        locate(entry.package) !== undefined &&
+        missingDependencies(entry.package, import.meta.url).length === 0,
       load: () => loadBuiltIn(entry),
     }))
     return new Plugins([...thirdParty.flat(), { connectors }])
@@ -102,8 +105,7 @@ async function loadBuiltIn({ name, package: packageName }: CatalogEntry): Promis
   const { connectors } = await import(specifier).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
     throw new ConnectError(`Connector ${name} is not installed`, {
-      // Not `npm install NAME`: a package of that name in the registry is not ours.
-      hint: `Install the tarball of ${packageName} on every worker (docs/guides/INSTALL.md), then restart it`,
+      hint: `${installationHint(packageName, import.meta.url)}\nDo so on every worker, and restart it`,
     })
   })
   return (connectors as Connector[]).find((connector) => connector.name === name) as Connector

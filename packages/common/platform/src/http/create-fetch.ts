@@ -51,7 +51,7 @@ export function createFetch(loadTls?: LoadTls, options: FetchOptions = {}): Fetc
       method,
       headers,
       body: (init.body ?? null) as string | Uint8Array | null,
-      signal: init.signal,
+      signal: init.signal ?? null,
       ...(redirect === 'follow' && { maxRedirections }),
     }
     const dispatcher = headers['connection'] === 'close' ? unpooled : pooled
@@ -94,7 +94,8 @@ async function createDispatchers(
     ...tls,
     ...trustOptions(tls?.ca),
   }
-  const options = { connect: connect as object, headersTimeout: 0, bodyTimeout: 0 }
+  // With HTTP/2, all requests to a server would share one connection, and fail with it.
+  const options = { connect: connect as object, allowH2: false, headersTimeout: 0, bodyTimeout: 0 }
   const DefaultAgent = allowsProxy && isEnvProxyEnabled() ? EnvHttpProxyAgent : Agent
   // Proxies commonly allow tunnels only to TLS ports.
   const pooled =

@@ -3,7 +3,7 @@
  * the words before the cursor in the same way: a word is the value of a pending option, an option,
  * a subcommand, or else an argument. `help` is passed over, so that it completes commands.
  */
-import { shellWord } from '../shell-word.ts'
+import { shellWord } from '@naru/base'
 import type { Candidate, Completion, CompletionTable } from './completion-table.ts'
 
 export const completionScripts = { bash: bashScript, zsh: zshScript, fish: fishScript }

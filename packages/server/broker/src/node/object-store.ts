@@ -1,6 +1,7 @@
 import type { ObjectStore } from '@naru/base'
 import { ConfigError } from '@naru/model'
 import { foregroundClock, nodeFileSystem, systemRandom } from '@naru/platform'
+import { installationHint } from '@naru/platform/optional-packages'
 import { DirectoryStore, logsRoot } from '@naru/tiering'
 import type { BrokerConfig } from '../config/config.ts'
 import type { SecretWatch } from '../security/secret-watch.ts'
@@ -29,8 +30,9 @@ export async function openObjectStore(
   }
   const { S3Store } = await import('@naru/s3-store').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
-    const message = 'An s3: URL requires the package @naru/s3-store'
-    throw new ConfigError('NARU-CFG-002', { message, where, hint: 'See docs/guides/INSTALL.md' })
+    const message = 'An s3: URL needs the AWS SDK, which is not installed'
+    const hint = installationHint('@naru/s3-store', import.meta.url)
+    throw new ConfigError('NARU-CFG-002', { message, where, hint })
   })
   // Small segments and backups may be replaced before the minimum duration that a class bills.
   const minBytes = Math.max(minBilledBytes, config.get('naru.remote.storage.segment.bytes') / 2)

@@ -1,0 +1,49 @@
+/**
+ * The package `naru` has the code of every feature, but not the large third-party packages that
+ * some of them need. `importer` is the URL of the module that imports the feature's package.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { findPackageJSON } from 'node:module'
+import { basename, dirname, join } from 'node:path'
+import { shellWord } from '@naru/base'
+
+const ownPackages = /[/\\]node_modules[/\\]naru[/\\]lib[/\\]node_modules[/\\].*/
+
+/** Returns the missing dependencies of `name` and of the `@naru` packages that it needs. */
+export function missingDependencies(name: string, importer: string): string[] {
+  const missing = new Set<string>()
+  const manifests = new Set([manifestOf(name, importer)].filter((path) => path !== undefined))
+  for (const path of manifests) {
+    const { dependencies = {} } = JSON.parse(readFileSync(path, 'utf8'))
+    for (const [dependency, version] of Object.entries<string>(dependencies)) {
+      const found = manifestOf(dependency, path)
+      if (found === undefined) missing.add(`${dependency}@${version}`)
+      else if (dependency.startsWith('@naru/')) manifests.add(found)
+    }
+  }
+  return [...missing].sort()
+}
+
+/** Says how to make the package `name` loadable. */
+export function installationHint(name: string, importer: string): string {
+  const manifest = manifestOf(name, importer) ?? ''
+  // Not `npm install NAME`: a package of that name in the registry is not ours.
+  if (!ownPackages.test(manifest))
+    return `Add ${name} to the project that has @naru/cli (docs/guides/INSTALL.md)`
+  const directory = manifest.replace(ownPackages, '')
+  const packages = missingDependencies(name, importer).join(' ')
+  if (existsSync(join(directory, 'package.json')))
+    return `Run: npm install --prefix ${shellWord(directory)} ${packages}`
+  // npm keeps global packages in PREFIX/lib, which has no manifest.
+  if (basename(directory) === 'lib')
+    return `Run: npm install --global --prefix ${shellWord(dirname(directory))} ${packages}`
+  return `Add these packages to the project that has naru: ${packages}`
+}
+
+function manifestOf(name: string, importer: string): string | undefined {
+  try {
+    return findPackageJSON(name, importer)
+  } catch {
+    return undefined
+  }
+}
