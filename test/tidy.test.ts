@@ -309,7 +309,7 @@ describe('hygiene', () => {
 
   it('has no unimported files', () => {
     const entryPoints =
-      /\/(index|internal|main|checkout-loader|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(api|failover-image|image|release|ci\/duration-reporter|generate-docs|pack|prepare-tests|python-stubs|test-component)|test\/support\/(bundle\/setup|compile-cache|examples-ready|flink-ready|host-features|java-tools-ready|quick-imports|quiet-clients|restore-globals|seed-properties|sequencer|stream-peer)|test\/faults\/clients\/kafkajs-member)\.ts$/
+      /\/(index|internal|main|checkout-loader|mutation-runner|mutations\/apply)\.tsx?$|\.(test|contract)\.ts$|^(dev\/(api\/check|failover-image|image|release|ci\/duration-reporter|generate-docs|pack|prepare-tests|python-stubs|test-component)|test\/support\/(bundle\/setup|compile-cache|examples-ready|flink-ready|host-features|java-tools-ready|quick-imports|quiet-clients|restore-globals|seed-properties|sequencer|stream-peer)|test\/faults\/clients\/kafkajs-member)\.ts$/
     const imported = new Set(files.flatMap(importedFiles))
     const dead = files.filter((file) => !imported.has(file.path) && !entryPoints.test(file.path))
     expect(dead.map((file) => file.path)).toEqual([])
