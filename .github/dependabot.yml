@@ -1,5 +1,5 @@
 # The manifests under test/ are left out: they pin the clients with which compatibility is tested.
-# So is clients/python, whose lower bounds must stay low.
+# So is clients/python, whose lower bounds must match its stubs.
 # The cooldown leaves time for a compromised release to be withdrawn.
 version: 2
 updates:

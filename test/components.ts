@@ -3,6 +3,8 @@
 export interface Component {
   /** The directories under `packages/` whose unit tests belong to the component. */
   readonly packages: readonly string[]
+  /** The beginnings of other paths that it tests. CI runs it when one of them changes. */
+  readonly paths?: readonly string[]
   /** Global setup files, relative to `test/`, besides the one that downloads Kafka's tools. */
   readonly setup?: readonly string[]
 }
@@ -23,20 +25,40 @@ export const components: Readonly<Record<string, Component>> = {
   connectors: { packages: ['apps/connect', 'connectors', 'sdk/connect-api', 'sdk/data'] },
   console: { packages: ['apps/console'], setup: [kafka] },
   demo: { packages: ['apps/demo'] },
-  deploy: { packages: [] },
-  dev: { packages: ['kits/launcher', 'sdk/testing'] },
-  docs: { packages: [] },
+  deploy: { packages: [], paths: ['deploy/', 'docker-compose', '.dockerignore'] },
+  dev: { packages: ['kits/launcher', 'sdk/testing'], paths: ['.ci/run', 'dev/ci/', 'dev/install'] },
+  docs: { packages: [], paths: ['docs/', 'site/'] },
   endurance: { packages: [] },
-  // Includes the libraries in `clients/`.
-  examples: { packages: [], setup: [examples, 'support/flink-ready.ts'] },
+  examples: {
+    packages: [],
+    paths: ['clients/', 'examples/'],
+    setup: [examples, 'support/flink-ready.ts'],
+  },
   faults: { packages: ['tools/fakes', 'tools/simulator'], setup: [python] },
   fuzz: { packages: [] },
-  grpc: { packages: ['server/grpc-api', 'server/rpc'] },
+  grpc: { packages: ['server/grpc-api', 'server/rpc'], paths: ['proto/'] },
   kafkajs: { packages: ['sdk/kafkajs'], setup: [kafka] },
+  lint: { packages: [] },
   mirror: { packages: ['apps/mirror'] },
   monitoring: { packages: ['kits/monitoring', 'server/metrics'] },
   outage: { packages: [] },
-  packaging: { packages: [] },
+  packaging: {
+    packages: [],
+    paths: [
+      '.github/',
+      'api/',
+      'dev/api/',
+      'dev/naru.js',
+      'dev/pack.ts',
+      'dev/postpack',
+      'dev/prepare.js',
+      'dev/release',
+      'package.json',
+      'package-lock.json',
+      'packages/apps/cli/bin/',
+      'packages/apps/cli/src/libraries/',
+    ],
+  },
   queues: {
     packages: ['core/share-partition', 'server/shares'],
     setup: [kafka, examples, python],

@@ -3,8 +3,10 @@ import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { divide, planShards, shardCount } from '../dev/ci/shards.ts'
+import { componentsOf, secondsOf, testsOf } from '../dev/ci/changes.ts'
+import { divide, maxShardedSeconds, planShards, shardCount } from '../dev/ci/shards.ts'
 import { stepsOf } from './readme/steps.ts'
+import { readDurations } from './support/durations.ts'
 import { run } from './support/run.ts'
 import { root, sourceFiles } from './support/sources.ts'
 
@@ -36,6 +38,38 @@ describe('the plan of this checkout', () => {
     const numbers = Array.from({ length: shardCount }, (_, index) => index + 1)
     const workflow = readFileSync(join(root, '.github/workflows', name), 'utf8')
     expect(workflow).toContain(`shard: [${numbers.join(', ')}]`)
+  })
+})
+
+describe('the tests of a change', () => {
+  it.each([
+    ['packages/server/tiering/src/index.ts', ['tiering', 'broker']],
+    ['packages/apps/sql-batch/src/index.ts', ['sql']],
+    ['packages/connectors/s3/src/index.ts', ['connectors']],
+    ['clients/go/client.go', ['examples']],
+    ['test/mirror/support.ts', ['mirror']],
+    ['CHANGELOG.md', []],
+  ])('of %s are those of %j', (path, names) => {
+    expect(componentsOf(path)).toEqual(names)
+  })
+
+  it('follow the order of the changes, and start with a changed file itself', () => {
+    const files = ['cli/a', 'mirror/a', 'sql/a', 'sql/b'].map((name) => `test/${name}.test.ts`)
+    expect(testsOf([files[3]!, 'packages/apps/cli/a.ts'], files)).toEqual(
+      [3, 2, 0].map((index) => files[index]),
+    )
+  })
+
+  it('have room for any one component beside any shard', () => {
+    const { shards } = planShards()
+    for (const shard of shards) {
+      for (const component of Map.groupBy(shards.flat(), (file) => file.split('/')[1]).values()) {
+        const files = [...new Set([...shard, ...component])]
+        expect(secondsOf(files, readDurations()), 'raise shardCount').toBeLessThan(
+          maxShardedSeconds,
+        )
+      }
+    }
   })
 })
 

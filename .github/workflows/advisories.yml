@@ -16,9 +16,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - name: What the packages and images contain
         run: npm audit --omit=dev
       - name: The development tools
@@ -28,7 +31,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: actions/setup-go@v6
@@ -42,7 +45,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: pipx run pip-audit==2.10.1 --strict clients/python
+      - uses: actions/setup-python@v7
+        with:
+          python-version: '3.15'
+      - run: pip install pip-audit==2.10.1 && pip-audit --strict clients/python

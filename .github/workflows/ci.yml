@@ -19,17 +19,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4]
+        shard: [1, 2, 3, 4, 5, 6, 7, 8]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests install an earlier commit.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
-      # Every shard has the same unit tests, so only one measures their coverage.
+      # Every shard has the same unit tests, so only one measures their coverage. Together the
+      # shards have every test, so none adds those of the changed components.
       - name: npm test, npm run check and the slow tests
-        run: .ci/run --shard ${{ matrix.shard }} ${{ matrix.shard == 1 && '--coverage' || '' }}
+        run: .ci/run --shard ${{ matrix.shard }} --since HEAD ${{ matrix.shard == 1 && '--coverage' || '' }}
 
   smoke:
     runs-on: ${{ matrix.os }}
@@ -38,15 +39,13 @@ jobs:
       fail-fast: false
       matrix:
         os: [macos-15, ubuntu-24.04-arm]
-        # With 24 the checkout downloads its Node, and with 26 it uses the runner's.
-        node: [24, 26]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
       - run: npx --no-install naru demo failover
       - run: npm test
 
@@ -57,10 +56,10 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - name: The checkout has no CRLF

@@ -1,9 +1,12 @@
-// The steps of .ci/run that need the shards. SHARD is a number or, except for `next`, "all".
-//   list SHARD                        Prints the slow files of a run.
-//   next SHARD                        Prints the shard whose turn follows.
-//   summary DIRECTORY STATUS FILE...  Summarizes a run of these slow files, whose last stage has
-//                                     exited with STATUS. Exits with 1 if the run has failed.
-import { planShards, shardCount } from './shards.ts'
+// The steps of .ci/run that need the shards. SHARD is a number or, except for `next`, "all". The
+// change begins after the commit BASE.
+//   list SHARD BASE                        Prints the slow files of a run.
+//   next SHARD                             Prints the shard whose turn follows.
+//   summary BASE DIRECTORY STATUS FILE...  Summarizes a run of these files, whose last stage has
+//                                          exited with STATUS. Exits with 1 if the run has failed.
+import { readDurations } from '../../test/support/durations.ts'
+import { changedPaths, secondsOf, testsOf, within } from './changes.ts'
+import { maxShardedSeconds, planShards, shardCount } from './shards.ts'
 import { printSummary } from './summary.ts'
 
 function reject(message: string): never {
@@ -20,10 +23,22 @@ function parseShard(shard = ''): number {
 const [command, ...args] = process.argv.slice(2)
 const { fixed, shards } = planShards()
 
+/** The files of the components that have changed after `base`, except for those in `selected`. */
+function changedTests(base: string, selected: readonly string[]): string[] {
+  const others = shards.flat().filter((file) => !selected.includes(file))
+  return testsOf(changedPaths(base), others.sort())
+}
+
 switch (command) {
   case 'list': {
-    const selected = args[0] === 'all' ? shards : [shards[parseShard(args[0]) - 1]]
-    console.log([fixed, ...selected].flat().join('\n'))
+    const [shard, base = ''] = args
+    const own = shard === 'all' ? shards.flat() : (shards[parseShard(shard) - 1] ?? [])
+    const files = [...fixed, ...own]
+    const durations = readDurations()
+    const spareSeconds = maxShardedSeconds - secondsOf(own, durations)
+    console.log(
+      [...files, ...within(spareSeconds, changedTests(base, files), durations)].join('\n'),
+    )
     break
   }
   case 'next':
@@ -31,10 +46,12 @@ switch (command) {
     break
   case 'summary': {
     // The files cannot be selected again, because --record may have changed the shards since.
-    const [directory = '', status, ...selected] = args
-    const omitted = shards.flat().filter((file) => !selected.includes(file))
-    const failures = printSummary({ directory, selected, omitted, hasFailedStage: status !== '0' })
-    if (failures > 0) process.exitCode = 1
+    const [base = '', directory = '', status, ...selected] = args
+    const deferred = changedTests(base, selected)
+    const omitted = shards.flat().filter((file) => ![...selected, ...deferred].includes(file))
+    const hasFailedStage = status !== '0'
+    if (printSummary({ directory, selected, deferred, omitted, hasFailedStage }) > 0)
+      process.exitCode = 1
     break
   }
   default:

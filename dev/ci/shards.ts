@@ -7,11 +7,20 @@ import { type Durations, readDurations } from '../../test/support/durations.ts'
 import { root } from '../../test/support/sources.ts'
 import { componentTests, simulationTests } from '../../test/support/test-patterns.ts'
 
-/** The fewest shards that keep a run under 55 minutes on two slow cores. */
-export const shardCount = 4
+/**
+ * The recorded seconds that a shard and the changed components may take together. With three files
+ * at a time, that keeps a run under 55 minutes on two slow cores.
+ */
+export const maxShardedSeconds = 6300
+
+/** Enough shards to leave room for the slowest component beside any of them. */
+export const shardCount = 8
 
 /** The slow files whose failure must not wait for the turn of a shard. */
 export const coreFiles: readonly string[] = [
+  // Python, Go and shell
+  'test/examples/library-units.test.ts',
+  'test/lint/lint.test.ts',
   // Kills and restarts
   'test/broker/kill-loop.test.ts',
   'test/replication/kill.test.ts',

@@ -10,7 +10,9 @@ export interface Run {
   readonly directory: string
   /** The slow files that must have a result. */
   readonly selected: readonly string[]
-  /** The files of the other shards. */
+  /** The files of changed components for which the run had no time. */
+  readonly deferred: readonly string[]
+  /** The remaining files of the other shards. */
   readonly omitted: readonly string[]
   /** Whether Vitest has exited with an error, which its report does not always show. */
   readonly hasFailedStage: boolean
@@ -21,13 +23,14 @@ const slowestCount = 20
 const maxMessageLength = 500
 
 /** Prints the report, which ends with the counts, and returns the number of failures. */
-export function printSummary({ directory, selected, omitted, hasFailedStage }: Run): number {
+export function printSummary(run: Run): number {
+  const { directory, selected, hasFailedStage } = run
   const reportOf = (stage: string) => join(directory, stage, 'results.json')
   const missingStages = stages.filter((stage) => !existsSync(reportOf(stage)))
   const files = stages.map(reportOf).filter(existsSync).flatMap(readResults)
   printCoverage(join(directory, 'unit/lcov.info'))
   printSlowest(files)
-  printOmitted(omitted)
+  printOmitted(run)
 
   const missing = missingStages.map((stage) => `the ${stage} tests`)
   // Vitest ignores a path that matches none of its files.
@@ -66,11 +69,15 @@ function printSlowest(files: readonly JsonTestResult[]): void {
     console.log(`  ${(ms / 1000).toFixed(0).padStart(4)} s  ${name}`)
 }
 
-function printOmitted(files: readonly string[]): void {
+function printOmitted({ deferred, omitted }: Run): void {
+  const print = (files: readonly string[], description: string) => {
+    if (files.length > 0) console.log(`  The ${files.length} files ${description}`)
+    for (const [folder, paths] of Map.groupBy(files.toSorted(), (file) => dirname(file)))
+      console.log(`    ${folder}: ${paths.map((path) => basename(path, '.test.ts')).join(', ')}`)
+  }
   console.log('\nNot run:')
-  if (files.length > 0) console.log(`  The ${files.length} files of the other shards`)
-  for (const [folder, paths] of Map.groupBy(files.toSorted(), (file) => dirname(file)))
-    console.log(`    ${folder}: ${paths.map((path) => basename(path, '.test.ts')).join(', ')}`)
+  print(deferred, 'of changed components that do not fit into one run (.ci/run --all)')
+  print(omitted, 'of the other shards')
   if (!isExtended) console.log('  The extended tier (npm run test:extended)')
   console.log('  The soak (npm run soak)\n  The pod tests (npm run test:pods)')
 }

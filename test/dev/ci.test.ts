@@ -1,5 +1,5 @@
 // Runs .ci/run in a small repository, with real Vitest runs over one-line tests.
-import { spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,12 +18,25 @@ const failing = `it('fails', () => { throw new Error('broken on purpose') })`
 const env = { PATH: process.env['PATH'], HOME: process.env['HOME'] }
 
 let repository: string
+/** The text of .ci/shard before a run. */
+let turn: string
 
 const read = (path: string) => fs.readFileSync(join(repository, path), 'utf8')
 
 function write(path: string, text: string): void {
   fs.mkdirSync(dirname(join(repository, path)), { recursive: true })
   fs.writeFileSync(join(repository, path), text, { mode: 0o755 })
+}
+
+function git(...args: string[]): string {
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.com']
+  return execFileSync('git', [...identity, ...args], { cwd: repository, encoding: 'utf8' }).trim()
+}
+
+function commit(): string {
+  git('add', '--all')
+  git('commit', '--quiet', '-m.')
+  return git('rev-parse', 'HEAD')
 }
 
 function ci(...args: string[]) {
@@ -58,9 +71,12 @@ beforeEach(() => {
   write('check.js', '')
   for (const file of ['packages/unit.test.ts', simulation, ...coreFiles, ...shardedFiles])
     write(file, passing)
-  const durations = [...shardedFiles.map((file) => [file, 1000]), ['test/cli/deleted.test.ts', 1]]
+  const durations = [...shardedFiles.map((file) => [file, 2000]), ['test/cli/deleted.test.ts', 1]]
   write('.ci/durations.json', JSON.stringify(Object.fromEntries(durations)))
-  write('.ci/shard', `${shardCount}\n`)
+  write('.gitignore', 'node_modules\n')
+  git('init', '--quiet')
+  turn = `${shardCount} ${commit()}\n`
+  write('.ci/shard', turn)
   return () => fs.rmSync(repository, { recursive: true })
 })
 
@@ -69,7 +85,36 @@ it('runs one shard, names the files of the others, and advances from the last sh
   expect(status, stdout + stderr).toBe(0)
   expect(stdout).toContain(`\n${fixedTestCount + 1} passed, 0 failed\n`)
   expect(/^ +test\/cli: (.*)/m.exec(stdout)?.[1]?.split(', ')).toHaveLength(shardCount - 1)
-  expect(read('.ci/shard')).toBe('1\n')
+  expect(read('.ci/shard')).toBe(`1 ${git('rev-parse', 'HEAD')}\n`)
+})
+
+it('fails for a test of another shard whose component has changed', () => {
+  const [broken = '', ...others] = ['mirror', 'sql', 'streams'].map(
+    (name) => `test/${name}/a.test.ts`,
+  )
+  write(broken, failing)
+  for (const file of others) write(file, passing)
+  const base = commit()
+  const list = (shard: number) => ci('--list', '--shard', `${shard}`, '--since', base).stdout
+  const shard = list(1).includes(broken) ? 2 : 1
+  write('.ci/shard', `${shard} ${base}\n`)
+  const before = list(shard)
+  write('packages/apps/mirror/src/index.ts', '')
+  commit()
+  expect(list(shard)).toBe(`${before}${broken}\n`)
+  const { status, stdout } = ci()
+  expect(status).toBe(1)
+  expect(stdout).toContain(`failed: ${broken} > fails`)
+})
+
+it('takes the latest changes first, and names the files for which there is no time', () => {
+  write('test/mirror/a.test.ts', passing)
+  write('packages/apps/cli/src/main.ts', '')
+  commit()
+  write('packages/apps/mirror/src/index.ts', '')
+  const { status, stdout } = ci()
+  expect(status).toBe(0)
+  expect(stdout).toMatch(/The 5 files of changed components .*\n +test\/cli: .*\n +The extended/)
 })
 
 it('keeps the shard after a failure, and counts a selected file without a result as one', () => {
@@ -79,7 +124,7 @@ it('keeps the shard after a failure, and counts a selected file without a result
   expect(status).toBe(1)
   expect(stdout).toContain(`failed: ${coreFiles[0]} did not run`)
   expect(stdout).toContain(`\n${fixedTestCount - 1} passed, 2 failed\n`)
-  expect(read('.ci/shard')).toBe(`${shardCount}\n`)
+  expect(read('.ci/shard')).toBe(turn)
 })
 
 it('counts an unhandled rejection as a failure', () => {
@@ -110,7 +155,7 @@ it('ends at a failed unit test, and does not wait for downloads', () => {
   expect({ status, error }).toEqual({ status: 1, error: undefined })
   expect(stdout).toContain('failed: packages/unit.test.ts > fails\n  Error: broken on purpose')
   expect(stdout).toContain('the slow tests did not run\n0 passed')
-  expect(read('.ci/shard')).toBe(`${shardCount}\n`)
+  expect(read('.ci/shard')).toBe(turn)
 })
 
 it('ends at a failed static check', () => {
@@ -128,8 +173,8 @@ it('--all --record runs and records every slow file, new ones included, and keep
   const durations = JSON.parse(read('.ci/durations.json'))
   const files = [simulation, ...coreFiles, ...shardedFiles, 'test/cli/test/new.test.ts']
   expect(Object.keys(durations)).toEqual(files.sort())
-  expect(Object.values(durations)).not.toContain(1000)
-  expect(read('.ci/shard')).toBe(`${shardCount}\n`)
+  expect(Object.values(durations)).not.toContain(2000)
+  expect(read('.ci/shard')).toBe(turn)
 })
 
 it('--record of one shard passes although the new durations change that shard', () => {
@@ -156,6 +201,7 @@ it.each([
   [['--shard', ''], `--shard or .ci/shard must be between 1 and ${shardCount}, got ""`],
   [['--shard'], '--shard needs a number'],
   [['--shard', '1', '--all'], 'expected one --shard or --all, got 2'],
+  [['--since', 'absent'], '--since or .ci/shard must name a commit, got "absent"'],
   [['--retry'], 'unknown option --retry; see --help'],
 ])('rejects %j', (args, message) => {
   expect(ci(...args)).toMatchObject({ status: 2, stderr: `.ci/run: ${message}\n` })

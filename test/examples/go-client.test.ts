@@ -1,4 +1,4 @@
-// The Go client: its own tests, its generated stubs, and its README against a real cluster.
+// The Go client: its generated stubs, and its README against a real cluster.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { eventually } from '../support/eventually.ts'
 import { isPrepared } from '../support/example-programs.ts'
 import { run } from '../support/run.ts'
-import { isExtended } from '../support/run-length.ts'
 import { root } from '../support/sources.ts'
 import { TestCluster } from '../support/test-cluster.ts'
 
@@ -21,12 +20,6 @@ const go = (...args: string[]) => run('go', ['-C', library, ...args], { timeoutM
 const temporaryDirectory = () => mkdtempDisposableSync(join(tmpdir(), 'naru-go-'))
 
 describe.skipIf(!isPrepared('go'))('clients/go', () => {
-  it('passes its tests', async () => {
-    // The race detector needs a C compiler, and triples the time.
-    const race = isExtended ? ['-race'] : []
-    expect(await go('test', '-timeout=10m', ...race, '.')).toMatch(/^ok/)
-  })
-
   it('has current stubs', async () => {
     using out = temporaryDirectory()
     // buf starts the plugins concurrently, and each would compile the packages that they share.

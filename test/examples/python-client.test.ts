@@ -1,4 +1,4 @@
-// The library in clients/python: its own tests, and its README against a secured cluster.
+// The library in clients/python: against a stopping broker, and its README on a secured cluster.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -57,11 +57,6 @@ async function runPython(args: readonly string[], options: PythonOptions): Promi
   if (code !== 0) throw new Error(`python ended with ${code ?? signal}:\n${output.stderr}`)
   return output.stdout
 }
-
-it.skipIf(!isPrepared('python'))('passes its tests against a scripted server', async () => {
-  const args = ['-m', 'unittest', 'discover', '--verbose', join(library, 'tests')]
-  await runPython(args, { env: exampleEnvironment(''), timeoutMs: 240_000 })
-})
 
 /** Acknowledges one write per connection, refuses the next, and then resets one connection. */
 function restartingServer(): net.Server {

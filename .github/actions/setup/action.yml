@@ -3,11 +3,13 @@ description: Installs the tools that .ci/run expects
 runs:
   using: composite
   steps:
-    # If the runner's Node is too old, dev/install downloads one and checks its pinned hash.
-    - uses: actions/setup-python@v6
+    - uses: actions/setup-node@v7
+      with:
+        node-version: 26
+    - uses: actions/setup-python@v7
       with:
         python-version: '3.15'
-    - uses: actions/setup-java@v5
+    - uses: actions/setup-java@v6
       with:
         distribution: temurin
         java-version: 25
@@ -15,4 +17,4 @@ runs:
       with:
         go-version-file: clients/go/go.mod
         cache-dependency-path: '**/go.sum'
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3

@@ -53,6 +53,11 @@ async function createVenv(python: string, key: string[], packages: string[]): Pr
   return join(await install('python3', key, script, [python, ...packages]), 'bin', 'python')
 }
 
+/** Builds a Go program, such as `example.com/cmd/tool@v1.0.0`. The result is its directory. */
+export function fromGo(program: string): Promise<string> {
+  return install('go', [program], 'GOBIN="$target" go install "$1"', [program])
+}
+
 /** Unpacks Debian packages, without their dependencies or scripts. The result is their root. */
 export function fromDebian(...packages: string[]): Promise<string> {
   const script = `mkdir -p "$target/apt/partial" && cd "$target/apt"
