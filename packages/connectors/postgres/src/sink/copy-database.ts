@@ -6,6 +6,7 @@ import pg from 'pg'
 import { parse as parseArray } from 'postgres-array'
 import { type ConnectionSettings, connect } from '../connection.ts'
 import { explainError } from '../errors.ts'
+import { parseMoney, plainMoney } from '../money.ts'
 import { streamRows } from '../query-stream.ts'
 import { localSettings, Transactions, unlimitedTime } from '../transactions.ts'
 import { columnsQuery } from './sink-columns.ts'
@@ -17,7 +18,6 @@ const readSettings = {
   IntervalStyle: 'iso_8601',
   extra_float_digits: '3',
   bytea_output: 'hex',
-  lc_monetary: 'C',
   row_security: 'off',
 }
 
@@ -49,7 +49,7 @@ const storages: readonly (readonly [RegExp, Storage])[] = [
 
 const decoders = new Map<string, (text: SqlValue) => SqlValue>([
   ['bytea', (text) => Buffer.from(String(text).slice(2), 'hex')],
-  ['money', (text) => String(text).replace(/[$,]/g, '')],
+  ['money', (text) => parseMoney(String(text))],
   ['real', (text) => parseFloat32(String(text))],
 ])
 
@@ -69,7 +69,8 @@ export async function openCopyDatabase(
   )
   const transactions = new Transactions(
     (statement, values) => run(client.query(statement, values)),
-    `${localSettings({ ...readSettings, ...check, search_path: currentSchema })}; ${unlimitedTime}`,
+    `${localSettings({ ...readSettings, ...check, search_path: currentSchema })};
+      ${plainMoney('transaction')}; ${unlimitedTime}`,
   )
   return {
     quote: pg.escapeIdentifier,

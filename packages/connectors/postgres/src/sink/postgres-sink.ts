@@ -17,6 +17,7 @@ import {
 import pg from 'pg'
 import { type ConnectionSettings, connect, sslModes } from '../connection.ts'
 import { explainError, isKeyViolation } from '../errors.ts'
+import { plainMoney } from '../money.ts'
 import { localSettings, Transactions, withoutTimeouts } from '../transactions.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { columnOf, columnsQuery, widerType } from './sink-columns.ts'
@@ -55,7 +56,8 @@ export const postgresSink = defineSink({
     )
     const transactions: Transactions = new Transactions(
       (statement, values) => run(monitored(client.query(statement, values))),
-      localSettings({ TimeZone: 'UTC', lock_timeout: lockTimeout, search_path: currentSchema }),
+      `${localSettings({ TimeZone: 'UTC', lock_timeout: lockTimeout, search_path: currentSchema })};
+        ${plainMoney('transaction')}`,
     )
     return new TableSink(context, databaseOf(transactions))
   },

@@ -1,5 +1,6 @@
 /** The limits of PostgreSQL's types, and the types that have given limits. */
 import { type ColumnLimits, integerLimits, type SinkColumn } from '@naru/relational'
+import { moneyScale } from '../money.ts'
 
 /** Follows domains and arrays down to the base type. */
 export const columnsQuery = `
@@ -11,7 +12,8 @@ export const columnsQuery = `
       CASE typtype WHEN 'd' THEN typtypmod ELSE modifier END
     FROM types JOIN pg_type USING (oid) WHERE typtype = 'd' OR typoutput = 'array_out'::regproc
   )
-  SELECT name, declared, format_type(oid, modifier) AS base, typname = 'citext' OR EXISTS (
+  SELECT name, declared, format_type(oid, modifier) AS base, ${moneyScale} AS "moneyScale",
+    typname = 'citext' OR EXISTS (
     SELECT FROM pg_collation c WHERE c.oid = rules AND NOT collisdeterministic) AS "isInsensitive"
   FROM types JOIN pg_type USING (oid) WHERE typtype <> 'd' AND typoutput <> 'array_out'::regproc`
 
@@ -27,7 +29,6 @@ const fixedLimits: Readonly<Record<string, ColumnLimits>> = {
   oid: integerLimits(32, true),
   real: { kind: 'float', bits: 32 },
   'double precision': { kind: 'float', bits: 64 },
-  money: { kind: 'decimal', whole: 17, scale: 2 },
   name: { kind: 'bytes', length: 63 },
   '"char"': { kind: 'bytes', length: 1 },
   date: { kind: 'date' },
@@ -37,11 +38,15 @@ interface ColumnRow {
   readonly name: string
   readonly declared: string
   readonly base: string
+  readonly moneyScale: number
   readonly isInsensitive: boolean
 }
 
-export function columnOf({ name, declared, base, isInsensitive }: ColumnRow): SinkColumn {
-  return { name, type: declared, limits: limitsOf(base), isInsensitive }
+export function columnOf(row: ColumnRow): SinkColumn {
+  const { name, declared, base, moneyScale: scale, isInsensitive } = row
+  const limits: ColumnLimits =
+    base === 'money' ? { kind: 'decimal', whole: 19 - scale, scale } : limitsOf(base)
+  return { name, type: declared, limits, isInsensitive }
 }
 
 function limitsOf(type: string): ColumnLimits {

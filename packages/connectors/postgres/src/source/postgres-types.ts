@@ -15,6 +15,7 @@ import {
   zonedTimestampType,
 } from '@naru/relational'
 import { parse as parseArray } from 'postgres-array'
+import { parseMoney } from '../money.ts'
 import type { SourceConfig } from './source-config.ts'
 import {
   formatZonedTimestamp,
@@ -125,7 +126,7 @@ function knownType(
     case 'numeric':
       return numericType(config, modifier)
     case 'money':
-      return from(decimalType(config, undefined, 2), (text) => text.replace(/[$,]/g, ''))
+      return from(decimalType(config, undefined, 2), parseMoney)
     case 'bytea':
       return from(binaryType(config), (text) => Buffer.from(text.slice(2), 'hex'))
     case 'bit':

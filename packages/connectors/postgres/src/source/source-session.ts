@@ -1,6 +1,7 @@
 /** The connections of the change capture source, which cannot share their server sessions. */
 import { ConnectError, type TaskContext } from '@naru/connect-api'
 import { type Client, connect } from '../connection.ts'
+import { plainMoney } from '../money.ts'
 import { withoutTimeouts } from '../transactions.ts'
 import type { sourceKeys } from './source-config.ts'
 
@@ -14,7 +15,6 @@ const sessionSettings = [
   'IntervalStyle=iso_8601',
   'extra_float_digits=3',
   'bytea_output=hex',
-  'lc_monetary=C',
   'row_security=off',
   'client_min_messages=warning',
   'jit=off',
@@ -57,6 +57,7 @@ export async function openSession(
   })
   if ((await client.query(ownSessionQuery)).rowCount === 0) throw pooled()
   // An older server would reject these names in the startup message.
-  await client.query(withoutTimeouts(['transaction_timeout', 'idle_session_timeout'], 'session'))
+  const unlimited = withoutTimeouts(['transaction_timeout', 'idle_session_timeout'], 'session')
+  await client.query(`${unlimited}; ${plainMoney('session')}`)
   return client
 }
