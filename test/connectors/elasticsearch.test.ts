@@ -134,7 +134,10 @@ describe.each([
       message: expect.stringMatching(/index poison rejected the document: .*field \[n\]/),
       hint: expect.stringContaining('errors.tolerance=all'),
     })
-    await expect(strict.commit()).rejects.toThrow('rejected the document')
+    await using lingering = sinkOf({ 'linger.ms': '3600000' })
+    await lingering.put(records)
+    for (const _ of [1, 2])
+      await expect(lingering.commit()).rejects.toThrow('rejected the document')
 
     await using tolerant = sinkOf({}, { tolerance: 'all' })
     await tolerant.put([

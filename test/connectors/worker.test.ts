@@ -382,6 +382,26 @@ describe('failures', () => {
     await call('DELETE /connectors/busy')
   })
 
+  it('repeat only the failed put of a sink without a buffer', async () => {
+    const bodies: string[] = []
+    await using server = createServer(async (request, response) => {
+      bodies.push(await text(request))
+      if (bodies.length === 1) await produce('once', '2')
+      response.writeHead(bodies.length === 2 ? 503 : 200).end()
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    await produce('once', '1')
+    await cluster.put('once', {
+      'connector.class': 'HttpSink',
+      topics: 'once',
+      'http.api.url': `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+      'max.retries': '0',
+    })
+    await sinkOffset('once').toBe(2)
+    expect(bodies).toEqual(['1', '2', '2'])
+    await call('DELETE /connectors/once')
+  })
+
   it('stop a sink at deleted records, until it is told to go on', async () => {
     const config = { ...bufferSink('expiring'), 'connector.class': 'FileStreamSink' }
     const expire = (offset: bigint) =>

@@ -34,11 +34,13 @@ export class IndexingTask implements SinkTask {
     this.#guard = new TopicGuard(context, this.#cluster)
   }
 
-  static async start(context: SinkTaskContext<typeof keys>): Promise<IndexingTask> {
+  static async start(context: SinkTaskContext<typeof keys>): Promise<SinkTask> {
     const cluster = new Cluster(context.config, await loadKeyStores(context), context.signal)
     const task = new IndexingTask(context, cluster)
     await task.#writer.retrying(() => task.#cluster.authenticate())
-    return task
+    // Without `preCommit`, a restart after a failure repeats only the failed `put`. An alias may
+    // have moved by then, and older documents would be written to both of its indices.
+    return context.config['linger.ms'] > 0 ? task : { put: (records) => task.put(records) }
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {

@@ -100,11 +100,11 @@ export async function connect(
   resources.defer(close)
   // The driver holds an operation back, without any error, until it finds a server for it.
   client.on('topologyDescriptionChanged', ({ newDescription: topology }) => {
-    const needsPrimary = client.readPreference.mode === 'primary'
-    const isUsable =
-      topology.hasDataBearingServers && !(needsPrimary && topology.type === 'ReplicaSetNoPrimary')
-    const reason = `MongoDB has no usable server: ${topology.error?.message ?? 'no primary'}`
-    context.reportRetry?.(client, isUsable ? undefined : new Error(reason))
+    const lacksPrimary =
+      topology.type === 'ReplicaSetNoPrimary' && client.readPreference.mode === 'primary'
+    const outage = topology.hasDataBearingServers ? undefined : topology.error?.message
+    const reason = outage ?? (lacksPrimary ? 'the replica set has no primary' : undefined)
+    context.reportRetry?.(client, reason && new Error(`MongoDB is unavailable: ${reason}`))
   })
   client.on('topologyClosed', () => context.reportRetry?.(client, undefined))
   return client.connect()

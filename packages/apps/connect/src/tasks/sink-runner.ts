@@ -348,7 +348,15 @@ class SinkRunner {
   async #put(task: SinkTask): Promise<Decoded> {
     const decoded = await this.#decode(task, this.#delivering)
     this.#isPutting = true
-    await task.put(decoded.records)
+    try {
+      await task.put(decoded.records)
+    } catch (error) {
+      // Without a buffer, the earlier puts are durable, and the restart need not repeat them.
+      if (task.preCommit !== undefined || !isTransient(error)) throw error
+      this.#isPutting = false
+      await this.#commit(task)
+      throw error
+    }
     this.#isPutting = false
     this.#lastPutMs = this.#run.clock.monotonic()
     return decoded
@@ -373,7 +381,7 @@ class SinkRunner {
   /** The positions before which the task has made all records durable. */
   async #stored(task: SinkTask): Promise<PartitionOffset[]> {
     const consumed = [...this.#consumed.values()]
-    // A task that is in the middle of a put, or has failed one, cannot say what it has stored.
+    // A task in the middle of a put, or with a buffer that failed, cannot say what it has stored.
     assert(
       !this.#isPutting,
       `A sink must not commit ${consumed.length} offsets during an unfinished put`,
