@@ -39,6 +39,12 @@ function commit(): string {
   return git('rev-parse', 'HEAD')
 }
 
+/** Commits all files, as the last commit that has passed. */
+function markPassed(): void {
+  turn = `${shardCount} ${commit()}\n`
+  write('.ci/shard', turn)
+}
+
 function ci(...args: string[]) {
   const options = { encoding: 'utf8', env, timeout: 240_000 } as const
   return spawnSync(join(repository, '.ci/run'), args, options)
@@ -75,8 +81,7 @@ beforeEach(() => {
   write('.ci/durations.json', JSON.stringify(Object.fromEntries(durations)))
   write('.gitignore', 'node_modules\n')
   git('init', '--quiet')
-  turn = `${shardCount} ${commit()}\n`
-  write('.ci/shard', turn)
+  markPassed()
   return () => fs.rmSync(repository, { recursive: true })
 })
 
@@ -120,6 +125,7 @@ it('takes the latest changes first, and names the files for which there is no ti
 it('keeps the shard after a failure, and counts a selected file without a result as one', () => {
   for (const file of shardedFiles) write(file, failing)
   fs.rmSync(join(repository, coreFiles[0]!))
+  markPassed()
   const { status, stdout } = ci()
   expect(status).toBe(1)
   expect(stdout).toContain(`failed: ${coreFiles[0]} did not run`)
