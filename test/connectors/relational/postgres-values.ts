@@ -1,5 +1,7 @@
 /** The values for which Debezium's default types have no room. */
-import type { ConnectRecord } from '@naru/connect-api'
+import type { ConnectRecord, SourceConnector } from '@naru/connect-api'
+import { parseConfig } from '@naru/connect-api/internal'
+import { systemClock } from '@naru/platform'
 import { expect, it } from 'vitest'
 import { record, replicaConfig, upsert } from './sink-scenarios.ts'
 import { eventOf, readSnapshot, type TestDatabase } from './test-database.ts'
@@ -37,6 +39,21 @@ export function valueScenarios(createDatabase: () => Promise<TestDatabase>): voi
     await db.sql("INSERT INTO t VALUES (2, '1 day'), (3, '1 month'), (4, '25 hours')")
     expect(rowsOf(await source.read(1))).toEqual([{ id: 4, term: 90_000_000_000n }])
     expect(source.errors.map(({ message }) => message.split(' ').at(-1))).toEqual(['P1D', 'P1M'])
+
+    // A verification must expect the same type.
+    await db.sql('DELETE FROM t WHERE id < 4')
+    await using resources = new AsyncDisposableStack()
+    const { keys, openTables } = db.dialect.connectors.find(
+      ({ type }) => type === 'source',
+    ) as SourceConnector
+    const { config } = parseConfig(keys, db.dialect.sourceConfig)
+    const { signal } = new AbortController()
+    const partition = { table: 'public.t', server: 'cdc' }
+    const tables = await openTables!({ config, resources, signal, clock: systemClock } as never, [
+      { partition, offset: source.offset(partition) ?? null },
+    ])
+    const rows = (await Array.fromAsync((await tables.open('public.t')).scan())).flat()
+    expect(rowsOf(rows.map((row) => row.record))).toEqual([{ id: 4, term: 90_000_000_000n }])
   })
 
   it.each([

@@ -12,6 +12,7 @@ import {
   primitiveTypes,
 } from '@naru/relational'
 import pg from 'pg'
+import { parseMoney } from '../money.ts'
 import { zonedTime } from '../source/time-types.ts'
 
 const { builtins } = pg.types
@@ -31,7 +32,7 @@ const fixedTypes = new Map<number, ColumnType>([
   [builtins.BOOL, boolean],
   [builtins.FLOAT4, primitiveTypes.float32],
   [builtins.FLOAT8, primitiveTypes.float64],
-  [builtins.MONEY, via(exactDoubleType, (text) => text.replace(/[$,]/g, ''))],
+  [builtins.MONEY, via(exactDoubleType, parseMoney)],
   [builtins.DATE, jdbcDateType],
   [
     builtins.BYTEA,

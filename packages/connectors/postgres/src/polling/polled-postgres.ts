@@ -7,6 +7,7 @@ import {
 } from '@naru/relational'
 import pg from 'pg'
 import { type ConnectionSettings, connect } from '../connection.ts'
+import { plainMoney } from '../money.ts'
 import { streamRows, textQuery } from '../query-stream.ts'
 import { localSettings, Transactions, unlimitedTime } from '../transactions.ts'
 import { jdbcColumnType } from './jdbc-types.ts'
@@ -17,7 +18,6 @@ const readSettings = {
   DateStyle: 'ISO',
   extra_float_digits: '3',
   bytea_output: 'hex',
-  lc_monetary: 'C',
 }
 
 const tablesQuery = `
@@ -56,7 +56,8 @@ export async function openPolledDatabase(
   const transactions = new Transactions(
     (statement, values) => abortable(client.query(statement, values), signal),
     `SET TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY;
-      ${localSettings({ ...readSettings, search_path: currentSchema })}; ${unlimitedTime}`,
+      ${localSettings({ ...readSettings, search_path: currentSchema })};
+      ${plainMoney('transaction')}; ${unlimitedTime}`,
   )
   const query = (sql: string, values: unknown[] = []) => transactions.query(sql, values)
   if (waitsForTransactions(config)) await checkVisibility(context, client)
