@@ -18,10 +18,10 @@ import pg from 'pg'
 import { type ConnectionSettings, connect, sslModes } from '../connection.ts'
 import { explainError, isKeyViolation } from '../errors.ts'
 import { plainMoney } from '../money.ts'
-import { localSettings, Transactions, withoutTimeouts } from '../transactions.ts'
+import { localSettings, Transactions } from '../transactions.ts'
 import { openCopyDatabase } from './copy-database.ts'
 import { columnOf, columnsQuery, widerType } from './sink-columns.ts'
-import { lockMonitoring, lockTimeout, runningQuery } from './sink-locks.ts'
+import { lockingOf, lockMonitoring, lockTimeout } from './sink-locks.ts'
 
 export const postgresSink = defineSink({
   name: 'PostgresSink',
@@ -165,12 +165,6 @@ const cascadingKeysQuery = `
   WHERE conrelid = to_regclass($1) AND confdeltype IN ('c', 'n', 'd')
     AND current_setting('session_replication_role') <> 'replica'`
 
-/** A statement that follows a lock must see what the lock's previous holder has committed. */
-const lockingMode = 'ISOLATION LEVEL READ COMMITTED'
-
-/** DDL and the end of a load work on a whole table. A timeout would end every attempt. */
-const unlimitedWork = withoutTimeouts(['statement_timeout', 'transaction_timeout'], 'transaction')
-
 function qualified({ schema, name }: TableName): string {
   return (schema === undefined ? [name] : [schema, name]).map(pg.escapeIdentifier).join('.')
 }
@@ -193,34 +187,7 @@ function databaseOf(transactions: Transactions): SinkDatabase {
       (await query(sourceNameQuery, [qualified(table), lock])).rows[0]?.name,
     cascadingKeys: async (table) =>
       (await query(cascadingKeysQuery, [qualified(table)])).rows.map(({ name }) => name),
-    exclusively: (lock, action) =>
-      transactions.run(lockingMode, async () => {
-        await query(`${unlimitedWork}; SELECT pg_advisory_xact_lock(${lock})`)
-        return action()
-      }),
-    async atomically(action) {
-      await query('SAVEPOINT step')
-      const result = await action().catch(async (error) => {
-        await query('ROLLBACK TO step')
-        throw error
-      })
-      await query('RELEASE step')
-      return result
-    },
-    async begin(locks) {
-      if (locks.length === 0) return void (await transactions.begin())
-      // Unlike those of rows, these locks write nothing, and do not starve an exclusive request. A
-      // wait takes a second statement, because its blockers are found by the transaction's process.
-      const attempts = locks.map((lock) => `pg_try_advisory_xact_lock_shared(${lock})`)
-      const { locked } = await transactions.begin(lockingMode, [
-        `${attempts.join(' AND ')} AS locked`,
-      ])
-      if (locked) return
-      await query(locks.map((lock) => `SELECT pg_advisory_xact_lock_shared(${lock})`).join('; '))
-    },
-    shareClause: '',
-    isAnyRunning: async (transactions) =>
-      (await query(runningQuery, [transactions])).rowCount !== 0,
+    ...lockingOf(transactions),
     retyping({ name, type, isKey, initial }, values) {
       const column = pg.escapeIdentifier(name)
       return [

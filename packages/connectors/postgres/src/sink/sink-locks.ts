@@ -1,7 +1,8 @@
-/** Bounds the lock waits of the sink's session, and finds the sessions that cause them. */
-import type { Blocker, LockMonitoring } from '@naru/relational'
+/** Takes the sink's locks, bounds its waits, and finds the sessions that cause them. */
+import type { Blocker, LockMonitoring, SinkDatabase } from '@naru/relational'
 import pg from 'pg'
 import { sessionName } from '../session-name.ts'
+import { type Transactions, withoutTimeouts } from '../transactions.ts'
 
 /**
  * Readers queue behind DDL that waits for a lock, so the wait is short. It must still outlast the
@@ -18,7 +19,7 @@ const blockersQuery = `
   LEFT JOIN pg_stat_activity USING (pid) ORDER BY pid`
 
 /** A transaction holds the lock on its virtual id until it ends, even if it writes nothing. */
-export const runningQuery = `
+const runningQuery = `
   SELECT FROM pg_locks WHERE virtualxid = ANY ($1) AND mode = 'ExclusiveLock' AND granted`
 
 /** @param pid Returns the server's process for the sink's present transaction. */
@@ -35,5 +36,46 @@ export function lockMonitoring(
           (row): Blocker => ({ name: sessionName(row), transaction: row.transaction ?? undefined }),
         )
     },
+  }
+}
+
+/** A statement that follows a lock must see what the lock's previous holder has committed. */
+const lockingMode = 'ISOLATION LEVEL READ COMMITTED'
+
+/** DDL and the end of a load work on a whole table. A timeout would end every attempt. */
+const unlimitedWork = withoutTimeouts(['statement_timeout', 'transaction_timeout'], 'transaction')
+
+export function lockingOf(
+  transactions: Transactions,
+): Pick<SinkDatabase, 'exclusively' | 'atomically' | 'begin' | 'shareClause' | 'isAnyRunning'> {
+  const query = (sql: string, values?: unknown[]) => transactions.query(sql, values)
+  return {
+    exclusively: (lock, action) =>
+      transactions.run(lockingMode, async () => {
+        await query(`${unlimitedWork}; SELECT pg_advisory_xact_lock(${lock})`)
+        return action()
+      }),
+    async atomically(action) {
+      await query('SAVEPOINT step')
+      const result = await action().catch(async (error) => {
+        await query('ROLLBACK TO step')
+        throw error
+      })
+      await query('RELEASE step')
+      return result
+    },
+    async begin(locks) {
+      if (locks.length === 0) return void (await transactions.begin())
+      // Unlike those of rows, these locks write nothing, and do not starve an exclusive request. A
+      // wait takes a second statement, because its blockers are found by the transaction's process.
+      const attempts = locks.map((lock) => `pg_try_advisory_xact_lock_shared(${lock})`)
+      const { locked } = await transactions.begin(lockingMode, [
+        `${attempts.join(' AND ')} AS locked`,
+      ])
+      if (locked) return
+      await query(locks.map((lock) => `SELECT pg_advisory_xact_lock_shared(${lock})`).join('; '))
+    },
+    shareClause: '',
+    isAnyRunning: async (ids) => (await query(runningQuery, [ids])).rowCount !== 0,
   }
 }
