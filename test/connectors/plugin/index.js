@@ -110,12 +110,17 @@ const relay = defineSource({
 /** Copies one row, and would never delete it. */
 const copier = defineSource({
   name: 'Copier',
-  keys: { topic: { type: 'string', documentation } },
+  keys: {
+    topic: { type: 'string', documentation },
+    column: { type: 'string', default: 'id', documentation },
+  },
   copiesWithoutDeletes: () => true,
-  async *read({ config: { topic }, requestCommit, clock, signal }) {
+  async *read({ config: { topic, column }, requestCommit, clock, signal }) {
+    const fields = [{ name: column, schema: { type: 'string' } }]
+    const schema = { type: 'struct', name: `${topic}.Value`, fields }
     requestCommit()
     yield {
-      records: [{ topic, key: nothing, value: { schema: null, value: 'row' } }],
+      records: [{ topic, key: nothing, value: { schema, value: { [column]: 'secret' } } }],
       offsets: [{ partition: { topic }, offset: { copied: true } }],
     }
     await sleep(clock, 3_600_000, signal)

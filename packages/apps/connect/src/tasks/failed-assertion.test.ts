@@ -57,7 +57,9 @@ async function supervise(read: Read, catchUp = async () => {}) {
       destroy: resolved,
       [batchApi]: { historyGuard() {} },
     }),
-    offsets: { of: async () => ({ records: () => [], copy: resolved, get() {}, catchUp }) },
+    offsets: {
+      of: async () => ({ records: () => [], copy: resolved, get() {}, list: () => [], catchUp }),
+    },
     fenceZombies: resolved,
     onRecords() {},
   } as unknown as TaskHost

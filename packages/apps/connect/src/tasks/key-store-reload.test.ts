@@ -59,7 +59,9 @@ it('restarts a task for a renewed key store, but not for a corrupt one', async (
       destroy: resolved,
       [batchApi]: { historyGuard() {} },
     }),
-    offsets: { of: async () => ({ records: () => [], copy: resolved, catchUp: resolved }) },
+    offsets: {
+      of: async () => ({ records: () => [], copy: resolved, list: () => [], catchUp: resolved }),
+    },
     fenceZombies: resolved,
     onRecords() {},
   } as unknown as TaskHost

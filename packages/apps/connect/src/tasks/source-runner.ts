@@ -108,6 +108,7 @@ class SourceRunner {
   async run(): Promise<void> {
     const { host, clock, logger } = this.#run
     const ended = new AbortController()
+    this.#pipeline.hiddenColumns.restore(this.#offsets.list())
     const batches = this.#read(AbortSignal.any([this.#run.signal, ended.signal]))
     try {
       await this.#forward(batches)
@@ -180,7 +181,7 @@ class SourceRunner {
       isCommitDue ||= this.#isCommitRequested
       this.#isCommitRequested = false
       const records = await this.#checks.encode(batch.records)
-      await this.#send(records, batch)
+      await this.#send(records, this.#pipeline.hiddenColumns.storeWith(batch))
       // A source that never waits must not starve the heartbeats or the other tasks.
       await new Promise<void>((resolve) => clock.setImmediate(resolve))
     }

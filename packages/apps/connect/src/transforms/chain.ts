@@ -43,6 +43,7 @@ export interface ChainOptions {
   /** The classes that a config may name. Default: the built-in ones. */
   readonly classes?: Classes
   readonly logger?: Logger
+  readonly columns?: PluginContext['columns']
 }
 
 const maxAliases = 100
@@ -57,9 +58,9 @@ const stepKeys = {
 export function buildTransforms(
   config: RawConfig,
   connectorType: 'source' | 'sink',
-  { classes = { transformations, predicates }, logger = silentLogger }: ChainOptions = {},
+  { classes = { transformations, predicates }, logger = silentLogger, columns }: ChainOptions = {},
 ): TransformChain {
-  const reader = new ChainReader(config, { connectorType, logger })
+  const reader = new ChainReader(config, { connectorType, logger, columns })
   const conditions = new Map(
     reader
       .aliases('predicates')
@@ -199,7 +200,7 @@ class ChainReader {
     const config = this.parse(prefix, plugin.keys)
     try {
       if (config === undefined) return undefined
-      const apply = plugin.create(config, this.#context)
+      const apply = plugin.create(config, { ...this.#context, step: prefix.slice(0, -1) })
       const delimiter = builtIn.has(plugin) && delimiterOf(config)
       const { delimiters = [] } = this.#context
       if (delimiter) this.#context = { ...this.#context, delimiters: [...delimiters, delimiter] }

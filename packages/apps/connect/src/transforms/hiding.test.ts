@@ -2,7 +2,7 @@ import { ConnectError, type ConnectRecord, type RawConfig } from '@naru/connect-
 import { type DataSchema, nullData, type Value, withInferredSchema } from '@naru/data'
 import { describe, expect, it } from 'vitest'
 import { isInvalidData } from '../plugins/invalid-data.ts'
-import { buildTransforms } from './index.ts'
+import { buildTransforms, HiddenColumns } from './index.ts'
 
 const secret = '078-05-1120'
 const v2 = { 'field.syntax.version': 'V2' }
@@ -25,12 +25,14 @@ const event = (after: Value, before: Value = null) => ({
   op: 'u',
 })
 
-function chainOf(...steps: RawConfig[]) {
+const chainOf = (...steps: RawConfig[]) => chainWith(undefined, steps)
+
+function chainWith(columns: HiddenColumns | undefined, steps: RawConfig[]) {
   const entries = steps.flatMap((step, index) =>
     Object.entries(step).map(([key, value]) => [`transforms.t${index}.${key}`, value]),
   )
   const transforms = steps.map((_, index) => `t${index}`).join()
-  const chain = buildTransforms({ transforms, ...Object.fromEntries(entries) }, 'sink')
+  const chain = buildTransforms({ transforms, ...Object.fromEntries(entries) }, 'sink', { columns })
   expect(chain.problems).toEqual([])
   return (parts: Partial<ConnectRecord>) =>
     chain.steps.reduce<ConnectRecord | null>((record, step) => record && step.apply(record), {
@@ -134,20 +136,38 @@ it('fails if Drop cannot drop', () => {
   expectClosed(() => apply({ value: { schema: { type: 'string' }, value: secret } }), 'optional')
 })
 
-it('fails when a masked column is renamed, but not when it is dropped', () => {
+describe('a masked column that a migration removes', () => {
   const rowOf = (...columns: string[]) => {
     const fields = columns.map((name) => ({ name, schema: { type: 'string' } as const }))
     const schema: DataSchema = { type: 'struct', name: 'db.users.Value', fields }
     return { value: { schema, value: Object.fromEntries(columns.map((name) => [name, secret])) } }
   }
-  const apply = chainOf(mask('ssn'))
-  apply(rowOf('ssn'))
-  expectClosed(() => apply(rowOf('tax_id')), 'gained tax_id')
-  expectClosed(() => apply(rowOf('tax_id')), 'gained tax_id')
-  expect(apply(rowOf())?.value.value).toEqual({})
-  const prepared = chainOf(mask('ssn,tax_id'))
-  prepared(rowOf('ssn'))
-  expect(prepared(rowOf('tax_id'))?.value.value).toEqual({ tax_id: '' })
+
+  it('fails the task if it was renamed, but not if it was dropped', () => {
+    const apply = chainOf(mask('ssn'))
+    apply(rowOf('ssn'))
+    const renamed = rowOf('tax_id')
+    expectClosed(() => apply(renamed), 'gained tax_id')
+    expectClosed(() => apply(renamed), 'gained tax_id')
+    expect(apply(rowOf())?.value.value).toEqual({})
+    expect(apply(rowOf('note'))?.value.value).toHaveProperty('note')
+  })
+
+  it('fails a restarted source, until its config accounts for the new column', () => {
+    const batch = { records: [], offsets: [{ partition: { id: 1 }, offset: { at: 1 } }] }
+    const first = new HiddenColumns()
+    chainWith(first, [mask('ssn')])(rowOf('ssn'))
+    expect(first.storeWith({ records: [] }).offsets).toBeUndefined()
+    const { offsets } = first.storeWith(batch)
+    const restarted = (step: RawConfig) => {
+      const columns = new HiddenColumns()
+      columns.restore(offsets ?? [])
+      return chainWith(columns, [step])(rowOf('tax_id'))?.value.value
+    }
+    expectClosed(() => restarted(mask('ssn')), 'gained tax_id')
+    expect(restarted(mask('ssn,tax_id'))).toEqual({ tax_id: '' })
+    expect(restarted(mask('ssn', { 'naru.visible.fields': 'tax_id' }))).toEqual({ tax_id: secret })
+  })
 })
 
 it('never shows a lone secret, however it is nested and spelled', () => {

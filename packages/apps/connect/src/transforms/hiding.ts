@@ -3,9 +3,10 @@
  * `errors.tolerance=all` would copy the original record to the dead-letter topic, or skip every
  * record. They name fields, and never quote values.
  */
-import { ConnectError, type ConnectRecord } from '@naru/connect-api'
-import { type DataSchema, isStruct, type SchemaAndValue, type Value } from '@naru/data'
-import { getOwn, HiddenFields } from '@naru/data/internal'
+import { ConnectError } from '@naru/connect-api'
+import { type DataSchema, isStruct, type Value } from '@naru/data'
+import { getOwn, HiddenFields, memoize } from '@naru/data/internal'
+import { HiddenColumns } from './hidden-columns.ts'
 import type { DataTransform, PluginContext } from './plugin.ts'
 import type { Path } from './structs.ts'
 
@@ -42,7 +43,7 @@ export function exposure(subject: string, path: Path, field: Path, topic: string
 /** Runs `hide` only on data in which it misses none of the rule's fields. */
 export function failingClosed(
   { subject, paths, visible, removes }: HidingRule,
-  { delimiters }: PluginContext,
+  { delimiters, columns = new HiddenColumns(), step = '' }: PluginContext,
   hide: DataTransform,
 ): DataTransform {
   if (paths.length === 0) return hide
@@ -52,7 +53,22 @@ export function failingClosed(
     const isOpen = twin && !hidden.accountsFor(twin) && !removes?.(twin[0] as string)
     return isOpen ? { path, twin } : []
   })
-  const checkRenames = renameCheck(subject, paths)
+  const isKnown = (column: Path) =>
+    hidden.accountsFor(column) || removes?.(column[0] as string) === true
+  const checkRenames = memoize((schema: DataSchema): true => {
+    for (const path of paths) {
+      const added = columns.successorsOf(step, schema, path, isKnown)
+      if (added.length === 0) continue
+      const names = added.map((name) => nameOf(path.with(-1, name))).join(', ')
+      throw new ConnectError(
+        `${subject} has ${nameOf(path)}, which ${schema.name} has lost while it gained ${names}`,
+        {
+          hint: 'If the column was renamed, hide its new name. Otherwise add that to naru.visible.fields',
+        },
+      )
+    }
+    return true
+  })
   return (data, record) => {
     const { value } = data
     if (value === null) return data
@@ -64,7 +80,7 @@ export function failingClosed(
     for (const { path, twin } of twins) {
       if (has(value, ['op']) && has(value, twin)) throw exposure(subject, path, twin, record.topic)
     }
-    checkRenames(data, record)
+    if (data.schema !== null) checkRenames(data.schema)
     try {
       return hide(data, record)
     } catch (error) {
@@ -93,39 +109,4 @@ function has(value: unknown, path: Path): boolean {
   const childOf = (parent: unknown, name: string) =>
     isStruct(parent) ? getOwn(parent, name) : null
   return (path.reduce(childOf, value) ?? null) !== null
-}
-
-/**
- * Returns a check that fails if the schema of a captured table loses a hidden column and gains
- * another, as after `RENAME COLUMN`. It knows only the schemas that this task has seen.
- */
-function renameCheck(subject: string, paths: readonly Path[]) {
-  const schemas = new Map<string, DataSchema>()
-  return ({ schema }: SchemaAndValue, { topic }: ConnectRecord): void => {
-    const previous = schemas.get(topic)
-    if (schema === previous || !schema?.name || !/\.(Envelope|Value|Key)$/.test(schema.name)) return
-    for (const path of previous?.name === schema.name ? paths : []) {
-      const [before, now] = [siblingsOf(previous, path), siblingsOf(schema, path)]
-      const name = path.at(-1) as string
-      if (!before.has(name) || now.has(name)) continue
-      const isHidden = (added: string) =>
-        paths.some((each) => nameOf(each) === nameOf(path.with(-1, added)))
-      const added = [...now.difference(before)].filter((each) => !isHidden(each))
-      if (added.length === 0) continue
-      throw new ConnectError(
-        `${subject} has ${nameOf(path)}, which topic ${topic} has lost while it gained ${added.join(', ')}`,
-        { hint: 'If the column was renamed, add its new name before you restart the task' },
-      )
-    }
-    schemas.set(topic, schema)
-  }
-}
-
-function siblingsOf(schema: DataSchema | undefined, path: Path): Set<string> {
-  const fieldsOf = (parent: DataSchema | undefined) =>
-    parent?.type === 'struct' ? parent.fields : []
-  const parent = path
-    .slice(0, -1)
-    .reduce((outer, step) => fieldsOf(outer).find(({ name }) => name === step)?.schema, schema)
-  return new Set(fieldsOf(parent).map(({ name }) => name))
 }
