@@ -87,7 +87,7 @@ describe.each(['FTP', 'FTPS', 'SFTP'] as const)('%s', (protocol) => {
     await using source = rest.source
     await writeFile(local('large é.txt'), lines.join('\n'))
     const values = await valuesOf(source, 1)
-    await server.restart()
+    await server.kill()
     const readAll = async () => {
       while (existsSync(local('large é.txt')))
         values.push(...(await source.next())!.records.map(({ value }) => value.value))
@@ -95,6 +95,7 @@ describe.each(['FTP', 'FTPS', 'SFTP'] as const)('%s', (protocol) => {
     await expect(readAll()).rejects.toMatchObject({ name: 'RetriableError' })
     await source.commit()
     await source.stop()
+    await server.start()
     await readAll()
     expect(values.join('\n') === lines.join('\n')).toBe(true)
     expect(await readdir(local('done'))).toEqual(['large é.txt'])

@@ -12,6 +12,7 @@ import type { RemoteFiles } from './remote-files.ts'
 class MemoryFiles implements RemoteFiles {
   readonly files = new Map<string, { content: Buffer; modifiedAt: number }>()
   onList = () => {}
+  onChunk = () => {}
   #time = 0
 
   write(name: string, content: string | Buffer): void {
@@ -31,8 +32,11 @@ class MemoryFiles implements RemoteFiles {
   }
 
   async *read(path: string, position: number) {
-    const { content } = this.files.get(path)!
-    for (let at = position; at < content.length; at += 3) yield content.subarray(at, at + 3)
+    const content = () => this.files.get(path)!.content
+    for (let at = position; at < content().length; at += 3) {
+      yield content().subarray(at, at + 3)
+      this.onChunk()
+    }
   }
 
   async rename(from: string, to: string) {
@@ -183,6 +187,23 @@ describe('changing files', () => {
     }
   })
 
+  it.each([
+    ['false', 'OTHER\n', ['OTHER']],
+    ['true', 'OTHER\n', ['OTHER']],
+    ['true', 'first\nmore\n', ['first', 'more']],
+  ])(
+    'with file.tail=%s, reads a file that becomes %j during its download',
+    async (tail, content, lines) => {
+      const { remote, read } = setUp({ 'file.tail': tail })
+      remote.write('a', 'first\n')
+      remote.onChunk = () => {
+        remote.onChunk = () => {}
+        remote.write('a', content)
+      }
+      expect(await read(lines.length)).toEqual(lines)
+    },
+  )
+
   it('tails no replacement that merely has the same last record', async () => {
     const { remote, read } = setUp({ 'file.tail': 'true' })
     remote.write('a', 'one\nend\n')
@@ -248,14 +269,6 @@ describe('a last record without a line break', () => {
     remote.write(name, content)
     expect(await read(2)).toEqual(expected)
     expect(seconds()).toBe(second)
-  })
-
-  it('is not taken from a file that was overwritten after its listing', async () => {
-    const { remote, read } = setUp()
-    remote.write('a', 'one\ntwo')
-    expect(await read(1)).toEqual(['one'])
-    remote.write('a', 'three\n')
-    expect(await read(1)).toEqual(['three'])
   })
 })
 

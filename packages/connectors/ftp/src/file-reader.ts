@@ -7,6 +7,7 @@ import { type Format, formatOf } from './formats.ts'
 import { type Frame, Framer } from './framer.ts'
 import type { directoryKeys } from './keys.ts'
 import { isSameVersion, type RemoteFile, type RemoteFiles } from './remote-files.ts'
+import { unchangedChunks } from './unchanged-chunks.ts'
 
 export type DirectoryContext = SourceTaskContext<typeof directoryKeys>
 
@@ -83,7 +84,7 @@ export class FileReader {
     let checksum = 0
     const batchOf = (frames: readonly Frame[]) =>
       this.#batchOf(frames, format, offset, (end) => checksums.at(position - end))
-    for await (const chunk of this.#remote.read(this.#path, position)) {
+    for await (const chunk of unchangedChunks(this.#remote, this.#path, position, isTailed)) {
       const checked = chunk.subarray(0, Math.max(start.position - position, 0))
       const unread = chunk.subarray(checked.length)
       if (checked.length > 0) checksum = crc32(checked, checksum)
@@ -99,17 +100,12 @@ export class FileReader {
     }
     if (position < start.position) return false
     const [last] = !isTailed && position === start.size ? framer.finish() : []
-    const batch = batchOf(last && (await this.#isWhole(last, format, isSettled)) ? [last] : [])
+    // A record without a line break may be where an upload has stalled.
+    const isWhole = isSettled || (last?.bytes && format.isClosed?.(last.bytes))
+    const batch = batchOf(last && isWhole ? [last] : [])
     // A file without new records still needs an offset for its version.
     if (batch.offset !== offset || offset === start) yield batch
     return true
-  }
-
-  /** Whether a record without a line break ends the file, rather than an upload that has stalled. */
-  async #isWhole({ bytes }: Frame, format: Format, isSettled: boolean): Promise<boolean> {
-    if (!isSettled && !(bytes && format.isClosed?.(bytes))) return false
-    // The listing may be old by now.
-    return isSameVersion(await this.#remote.stat(this.#path), this.#file)
   }
 
   #batchOf(
