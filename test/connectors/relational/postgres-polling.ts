@@ -17,7 +17,7 @@ export function postgresPolling(createDatabase: () => Promise<TestDatabase>): vo
     await db.sql(`${createTable('t')}; INSERT INTO t DEFAULT VALUES;
       CREATE USER poller PASSWORD 'poller'; GRANT SELECT ON t TO poller`)
     const [late, reader] = [await db.session(), await db.session()]
-    await reader('BEGIN; SELECT * FROM t')
+    await reader('BEGIN; SELECT pg_advisory_lock(1); SELECT * FROM t')
     await late("BEGIN; SELECT nextval('t_id_seq')")
     await db.sql('INSERT INTO t DEFAULT VALUES')
     const login = { 'connection.user': 'poller', 'connection.password': 'poller' }

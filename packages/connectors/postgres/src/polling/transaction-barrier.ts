@@ -11,6 +11,7 @@ interface Activity {
  * Every user can read `pg_locks`, which lists a transaction before it has an xid. `nextval` locks
  * its sequence before it draws, until the transaction ends, so ids come only from transactions with
  * write locks. `now()` is the start of a transaction, so any open one can write an old timestamp.
+ * An advisory lock can outlast its transaction, as that of a change capture source does.
  *
  * The transactions of one multi-statement message all have its start time, which the second part
  * follows where the user may see it. Autovacuum has no user, and the connector's tasks only read.
@@ -26,6 +27,7 @@ const activityQuery = `
   SELECT virtualtransaction AS id, pid FROM pg_locks LEFT JOIN session s USING (pid)
   WHERE (s.pid IS NULL OR may_write) AND (
     database = (TABLE db) AND mode NOT IN ('AccessShareLock', 'SIReadLock')
+      AND locktype <> 'advisory'
     OR $1 AND locktype = 'virtualxid')
   UNION
   SELECT pid || '@' || start, pid
