@@ -12,7 +12,7 @@ import { PostgresChunkSession } from './chunk-session.ts'
 import { lsnOf } from './lsn.ts'
 import type { sourceKeys } from './source-config.ts'
 import { openSession } from './source-session.ts'
-import { readFacts } from './table-facts.ts'
+import { readFacts, type TableFacts } from './table-facts.ts'
 import {
   listTables,
   qualifiedName,
@@ -66,7 +66,9 @@ export async function openTables(
       // The next read reports a table that is gone.
       if (oid === undefined) return true
       const current = (await readFacts(client, config['publication.name'], [oid])).get(oid)
-      return isDeepStrictEqual(JSON.parse(JSON.stringify(current ?? null)), facts)
+      // Redefinitions are the source's own record, which the catalog lacks.
+      const { redefinitions, ...stored } = facts as TableFacts
+      return isDeepStrictEqual(JSON.parse(JSON.stringify(current ?? null)), stored)
     },
     async watermark() {
       const lsn = await readWatermark(client)
