@@ -60,7 +60,7 @@ export const timestampConverter = dataVariants(
       default: '',
       oneOf: ['', 'seconds', 'milliseconds', 'microseconds', 'nanoseconds'],
       documentation:
-        'The unit of integers whose schema names none, by default milliseconds. If set, a `Time` or `Timestamp` is also cut to it, or at most to milliseconds. A source always cuts to milliseconds, and only if this is set.',
+        'The unit of integers whose schema names none, by default milliseconds. If set, a `Time` or `Timestamp` is also cut to it, or at most to milliseconds.',
     },
     ...syntaxKey,
     ...nullDefaultKey,
@@ -78,18 +78,12 @@ export const timestampConverter = dataVariants(
     // A source's consumers expect Connect's own types, which hold milliseconds.
     const isFine = connectorType === 'sink' && !['seconds', 'milliseconds'].includes(precision)
     const grain = isFine ? precisions[precision || 'nanoseconds'] : nanosPerMs
-    const mayCut = !type.startsWith('time') || isFine || precision !== ''
     const edit: FieldEdit = [
       field === '' ? [] : parsePath(config, 'field', field),
       (schema) => {
         const time = (schema && semanticTimeOf(checkSource(schema))) ?? undefined
-        const convert = (value: Value) => {
-          const nanos = toNanos(value, time, encoding)
-          if (mayCut || nanos % grain === 0n) return fromNanos(nanos, type, encoding, grain)
-          throw new DataError(`A ${type} in a topic holds milliseconds, got a finer value`, {
-            hint: 'Set unix.precision=milliseconds to cut it, or convert to a string or to unix',
-          })
-        }
+        const convert = (value: Value) =>
+          fromNanos(toNanos(value, time, encoding), type, encoding, grain)
         const subMillis =
           isFine && type.startsWith('time') && hasSubMillis(schema, time, encoding, format)
         return retyped(schema, subMillis ? { type, subMillis } : { type }, convert)

@@ -104,21 +104,6 @@ describe('transformations of values', () => {
     expect(stepOf('Cast$Value', { spec })({ schema: null, value })?.value.value).toBe(expected)
   })
 
-  it('cuts the microseconds of a source only if unix.precision says so', () => {
-    const schema: DataSchema = { type: 'int64', name: 'io.debezium.time.MicroTimestamp' }
-    const convert = (value: bigint, options: RawConfig = {}) => {
-      const config = configOf('TimestampConverter$Value', {
-        'target.type': 'Timestamp',
-        ...options,
-      })
-      const record = { topic: 't', key: nullData, value: { schema, value } }
-      return String(buildTransforms(config, 'source').steps[0]?.apply(record)?.value.value)
-    }
-    expect(convert(1000n)).toBe('1970-01-01T00:00:00.001Z')
-    expect(() => convert(1001n)).toThrow('holds milliseconds')
-    expect(convert(1001n, { 'unix.precision': 'milliseconds' })).toBe('1970-01-01T00:00:00.001Z')
-  })
-
   it.each<[Value, string]>([
     [128, 'int8'],
     [-32_769, 'int16'],
