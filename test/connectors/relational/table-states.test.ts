@@ -8,6 +8,8 @@ import { ConnectCluster, longTimeouts, throwIfFailed } from '../connect-cluster.
 import { startMariaDb } from '../servers/mariadb.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { startPostgres } from '../servers/postgres.ts'
+import { hidingScenarios } from './hiding-scenarios.ts'
+import { outboxScenarios } from './outbox-scenarios.ts'
 import { type Config, createMySqlDatabase, createPostgresDatabase } from './test-database.ts'
 
 const resources = new AsyncDisposableStack()
@@ -94,6 +96,11 @@ async function startSource(kind: 'MySql' | 'Postgres', setUp: string, config: Co
     },
   }
 }
+
+const harness = { cluster: () => cluster, startSource, setAsideIn, expectSetAside, until }
+export type Harness = typeof harness
+hidingScenarios(harness)
+outboxScenarios(harness)
 
 const fiftyRowsIn = (table: string) =>
   `CREATE TABLE ${table} (id int PRIMARY KEY); INSERT INTO ${table} SELECT generate_series(1, 50)`

@@ -44,6 +44,7 @@ export { type InitialValue, initialValueOf, unknownValue } from './capture/initi
 export { keyOverride } from './capture/key-columns.ts'
 export { LogCursor } from './capture/log-cursor.ts'
 export { adjustName, changeTopic } from './capture/names.ts'
+export { isOutbox, outboxOrder } from './capture/outboxes.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { isAbsent, isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'

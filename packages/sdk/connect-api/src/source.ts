@@ -98,6 +98,8 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   readonly findRejected?:
     | ((records: readonly ConnectRecord[]) => Promise<ReadonlyMap<ConnectRecord, DataError>>)
     | undefined
+  /** Whether a transform turns the change events for a topic into the messages of an outbox. */
+  isOutbox?(topic: string): boolean
 }
 
 /** A connector that reads records from another system. Created by `defineSource`. */

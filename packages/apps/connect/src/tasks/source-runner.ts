@@ -5,7 +5,9 @@ import { batchApi } from '@naru/client/internal'
 import type { SourceBatch } from '@naru/connect-api'
 import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
+import { buildTransforms } from '../transforms/index.ts'
 import { ErrorHandler } from './error-handler.ts'
+import { outboxTest } from './outbox-topics.ts'
 import { RecordChecks } from './record-checks.ts'
 import { RecordPipeline } from './record-pipeline.ts'
 import { SourceMarks } from './source-marks.ts'
@@ -133,6 +135,7 @@ class SourceRunner {
   #read(signal: AbortSignal): AsyncIterator<SourceBatch> {
     const { host, spec, plan, context } = this.#run
     const stage = { name: 'TASK_POLL', className: plan.connector.name } as const
+    const { steps } = buildTransforms(plan.resolved, 'source', { classes: host.planner.plugins })
     const batches = plan.connector.read({
       ...context,
       signal,
@@ -150,6 +153,7 @@ class SourceRunner {
       reloadRequests: () => host.origins?.requestsFor(spec.connector) ?? new Map(),
       findRejected:
         host.origins && !this.#pipeline.isOutbox ? this.#checks.findRejected : undefined,
+      isOutbox: outboxTest(steps),
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()

@@ -311,7 +311,10 @@ describe('EventRouter', () => {
     const headers = [header('__naru.table'), header('trace')]
     const routed = apply(event(schema, 'c', row), { headers })
     expect(routed?.headers?.map(({ key }) => key)).toEqual(['trace', 'id'])
-    expect(apply(event(schema, 'r', row), { headers: [header('__naru.reread')] })).toBeNull()
+    const reread = (value: string) =>
+      apply(event(schema, 'r', row), { headers: [{ key: '__naru.reread', schema: text, value }] })
+    expect(reread('repeat')).toBeNull()
+    expect(reread('new')?.headers?.map(({ key }) => key)).toEqual(['id'])
   })
 
   it('expands the payload within an envelope', () => {

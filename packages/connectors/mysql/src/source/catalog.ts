@@ -24,6 +24,8 @@ export interface Description {
   readonly primaryKey: readonly string[]
   /** Why the table cannot be captured. */
   readonly problem?: TableProblem | undefined
+  /** The names of the catalog's columns, if `columns` are those of the log. */
+  readonly present?: readonly string[]
 }
 
 export const quoteTable = ({ db, name }: TableName) => `${quote(db)}.${quote(name)}`
@@ -144,7 +146,8 @@ export class Catalog {
     }
   }
 
-  async reportUnmatchedFilters(): Promise<void> {
+  /** Returns the patterns of `column.exclude.list` that match nothing. */
+  async reportUnmatchedFilters(): Promise<string[]> {
     const { config } = this.#context
     const tables = await this.#query<TableName[]>(tablesQuery)
     const databases = new Set(tables.flatMap((table) => (this.isCaptured(table) ? table.db : [])))
@@ -159,7 +162,7 @@ export class Catalog {
       isCaptured: this.isCaptured(table),
       columns: columns.get(quoteTable(table))?.map(({ column }) => column) ?? [],
     }))
-    reportUnmatchedFilters(this.#context, 'database', filtered)
+    return reportUnmatchedFilters(this.#context, 'database', filtered)
   }
 
   /** The tables that have a foreign key. */
@@ -262,13 +265,14 @@ export class Catalog {
 
   tableOf(
     { db, name }: TableName,
-    { columns, primaryKey, problem }: Description,
+    { columns, primaryKey, problem, present }: Description,
   ): CapturedTable<unknown> {
     return new CapturedTable(this.#context, {
       name: `${db}.${name}`,
       columns: columns.map((column) => mapColumn(this.#context.config, column)),
       primaryKey,
       problem,
+      layout: { present },
       sourceSchema: eventSourceSchemas[this.#context.config['connector.adapter']],
     })
   }

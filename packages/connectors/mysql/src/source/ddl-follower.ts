@@ -62,12 +62,17 @@ export class DdlFollower {
         versions.update(name, { rows: 'truncated' })
         emptied.push(table)
       } else if (isRenamed) {
-        versions.update(name, { rows: 'replaced', facts: null })
+        const reassigned = alteration?.assigned ?? []
+        versions.update(name, { rows: 'replaced', facts: null, formerName: oldName, reassigned })
+        // The log has the messages of a table that was an outbox under its former name.
+        const wasOutbox = catalog.isCaptured(previous) && versions.isOutbox(oldName)
+        if (versions.isOutbox(name) && !wasOutbox) versions.onLateRows(name)
       } else if (type === 'CREATE' && state && (state.isDropped || !definition.mayExist)) {
         versions.update(name, { rows: 'recreated', facts: null })
         emptied.push(table)
       } else if (alteration !== undefined && (state || alteration.rows === 'replaced')) {
         versions.update(name, await this.#alter(table, alteration, end))
+        if (versions.isOutbox(name) && alteration.rows === 'replaced') versions.onLateRows(name)
       }
       if (type !== 'TRUNCATE') changed.push(table)
     }
@@ -154,6 +159,7 @@ export class DdlFollower {
     const shape = this.#versions.stateOf(name)?.shape
     const rewritten = shape?.columns.map((column) => column.name).filter(isRewritten) ?? []
     const kept = [...before].filter(([key]) => !isRedefined(key))
-    return { ...(rows && { rows }), rewritten, facts: [...new Map([...kept, ...after])] }
+    const facts = [...new Map([...kept, ...after])]
+    return { ...(rows && { rows }), rewritten, reassigned: assigned, facts }
   }
 }

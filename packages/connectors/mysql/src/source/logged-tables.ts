@@ -144,7 +144,9 @@ export class LoggedTables {
         columns.push({ ...defaultOf(name), name, type, optional })
       decoders.push(decode)
     }
-    const table = this.#catalog.tableOf(map, { ...current, columns, primaryKey: logged.primaryKey })
+    const present = current.columns.map(({ name }) => name)
+    const { primaryKey } = logged
+    const table = this.#catalog.tableOf(map, { ...current, columns, primaryKey, present })
     return { table, decoders }
   }
 

@@ -31,6 +31,7 @@ const requiredSettings = {
 }
 
 export class MySqlDatabase implements ChangeSource<unknown> {
+  unmatchedExclusions: readonly string[] = []
   readonly #context: SourceContext
   readonly #session: Session
   /** Whether the server stores the names of databases and tables in lower case. */
@@ -59,8 +60,9 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     await session
       .query('DO GET_LOCK(?, 0)', [lock])
       .catch((err) => context.logger.warn('source-lock-refused', { err }))
-    await new Catalog(context, session).reportUnmatchedFilters()
-    return new MySqlDatabase(context, session, settings.lower_case_table_names === '1')
+    const database = new MySqlDatabase(context, session, settings.lower_case_table_names === '1')
+    database.unmatchedExclusions = await new Catalog(context, session).reportUnmatchedFilters()
+    return database
   }
 
   private constructor(context: SourceContext, session: Session, foldsNames: boolean) {

@@ -1,12 +1,13 @@
 import type { ConnectRecord } from '@naru/connect-api'
 import {
+  outboxOrder,
   overrideOf,
   reportUnusedOverrides,
   type Snapshot,
   type SnapshotTable,
   widenRows,
 } from '@naru/relational'
-import { noTimeout, type Session } from '../connection.ts'
+import { noTimeout, quote, type Session } from '../connection.ts'
 import { streamRows } from '../query-stream.ts'
 import type { SnapshotView } from './cascades/snapshot-view.ts'
 import { Catalog, quoteTable } from './catalog.ts'
@@ -50,9 +51,13 @@ async function describeTables(
     const override = await orderedOverride(context, reader, `${name.db}.${name.name}`)
     const available = override === undefined ? undefined : await columnsOf(reader, override)
     const selected = columns.filter((column) => available?.has(column.name.toLowerCase()) ?? true)
-    const select = selectAll(override ?? quoteTable(name), selected)
+    const table = catalog.tableOf(name, description)
+    const order = outboxOrder(context, table)
+    const orderBy = order ? ` ORDER BY ${order.map(quote)}` : ''
+    const select = selectAll(override ?? quoteTable(name) + orderBy, selected)
     tables.push({
-      table: catalog.tableOf(name, description),
+      table,
+      isSorted: order !== undefined,
       source,
       facts: factsOf(description),
       rows() {

@@ -22,6 +22,7 @@ import { ConnectError, type TableProblem } from '@naru/connect-api'
 import { type LogState, type TableChange, type TableShape, takesSnapshots } from '@naru/relational'
 import type pg from 'pg'
 import { Catalog, type Description } from './catalog.ts'
+import { isUnwritten, wasPublishedInTime } from './late-outboxes.ts'
 import { lsnOf } from './lsn.ts'
 import type { Relation } from './pgoutput.ts'
 import { updatePublication } from './publication.ts'
@@ -31,6 +32,7 @@ import {
   attachedParts,
   compareFacts,
   hasLostKey,
+  isRepublished,
   movedParts,
   readDigest,
   readFacts,
@@ -113,6 +115,10 @@ export class CatalogWatcher {
     xid: number,
   ): Promise<TableFacts | undefined> {
     const table = qualifiedName(name)
+    if (this.#log.versions.isOutbox(table)) {
+      const current = (await this.#readFacts([name.oid])).get(name.oid)
+      if (current !== undefined) await this.#checkOutbox(table, current)
+    }
     if (this.#log.versions.factsOf(table)) return undefined
     this.#names.set(name.oid, table)
     this.#digest = undefined
@@ -205,6 +211,7 @@ export class CatalogWatcher {
     for (const name of readings.keys()) await versions.load(name)
     const late = await this.#findLateArrivals([...readings].map(([name, it]) => [name, it.facts]))
     for (const [name, reading] of readings) {
+      if (versions.isOutbox(name)) await this.#checkOutbox(name, reading.facts)
       // `findLateArrivals` searches the catalog for DDL that ran after the replication slot's
       // position. The finding is stored at once, because it cannot be repeated once the slot
       // advances.
@@ -249,10 +256,35 @@ export class CatalogWatcher {
       const change = await this.#compare(name, reading)
       const facts = withRedefinitions(versions.factsOf<TableFacts>(name), reading.facts, lsn)
       versions.update(name, { ...change, shape: shapes.get(name), facts })
-      if (change.rows === 'added') await this.#reportUnreadRows(name, reading.facts)
+      if (versions.isOutbox(name)) {
+        if (change.addedParts?.length) versions.onLateRows(name)
+      } else if (change.rows === 'added') await this.#reportUnreadRows(name, reading.facts)
       this.#names.set(reading.facts.oid, name)
       this.#arrived.delete(name)
     }
+  }
+
+  /**
+   * Stops the task if an outbox has joined the publication or got its name since its stored facts,
+   * and the log lacks messages of it. No later message may be sent first, so this does not wait for
+   * the log to reach `facts`.
+   */
+  async #checkOutbox(name: string, facts: TableFacts): Promise<void> {
+    const { versions } = this.#log
+    const { oid } = facts
+    const [before, known] = [versions.factsOf<TableFacts>(name), this.#names.get(oid)]
+    const isFollowed =
+      known === name
+        ? before && !isRepublished(before, facts)
+        : known !== undefined && versions.isOutbox(known)
+    if (isFollowed || versions.stateOf(name)?.backlog !== undefined) return
+    const isNew =
+      this.#arrived.has(name) ||
+      (await findLateArrivals(this.#client, this.#context.config, [oid])).size > 0
+    if (!isNew || (await isUnwritten(this.#client, oid))) return
+    if (known === undefined && (await wasPublishedInTime(this.#context, this.#client, oid))) return
+    this.#names.set(oid, name)
+    versions.onLateRows(name, facts)
   }
 
   /** A table with a full identity is published even without a key, which a reload would need. */
@@ -274,7 +306,10 @@ export class CatalogWatcher {
     const { config } = this.#context
     const { versions } = this.#log
     const isNew = (name: string) =>
-      !versions.factsOf(name) && !versions.stateOf(name)?.isDropped && takesSnapshots(config)
+      !versions.factsOf(name) &&
+      !versions.stateOf(name)?.isDropped &&
+      takesSnapshots(config) &&
+      !versions.isOutbox(name)
     const oids = tables.flatMap(([name, { oid }]) => (isNew(name) ? oid : []))
     return findLateArrivals(this.#client, config, oids)
   }

@@ -101,8 +101,8 @@ export class Catalog {
     return capturedTables(this.#context.config, await this.listTables())
   }
 
-  async reportFilters(): Promise<void> {
-    reportFilters(this.#context, await this.listTables())
+  async reportFilters(): Promise<string[]> {
+    return reportFilters(this.#context, await this.listTables())
   }
 
   /** Describes one of `capturedTables`. `columns` are those that the log has. */
@@ -209,6 +209,7 @@ export class Catalog {
       isKeyLocal: name.oid !== relation.oid && !current.isKeyInherited,
       identity: columns.filter((_, index) => isInIdentity[index]).map((column) => column.name),
       sourceSchema: eventSourceSchema,
+      layout: this.#layoutOf(name, relation, current, facts),
     })
     const laterXids = current.columns.flatMap(({ laterXid }) => laterXid ?? [])
     const names = relation.columns.map((column) => column.name)
@@ -223,6 +224,25 @@ export class Catalog {
       keyIndexes: primaryKey.map((column) => names.indexOf(column)),
       isKeyDeferrable: current.isKeyDeferrable,
       isPartitioned: current.isPartitioned,
+    }
+  }
+
+  #layoutOf(
+    name: TableName,
+    relation: Relation,
+    current: CatalogTable,
+    facts: readonly CatalogColumn[],
+  ) {
+    // Each partition numbers its columns for itself.
+    const isPart = name.oid !== relation.oid
+    const numberOf = (column: string) =>
+      isPart ? undefined : facts.find((it) => it.name === column && it.laterXid === null)?.number
+    return {
+      tableId: name.oid,
+      columns: relation.columns.map((it) => ({ name: it.name, number: numberOf(it.name) })),
+      present: current.columns.map((column) => column.name),
+      parents: this.#seen.ancestors.get(name.oid)?.map(qualifiedName),
+      part: isPart ? qualifiedName(relation) : undefined,
     }
   }
 

@@ -56,6 +56,7 @@ interface Slot {
  * its other fields.
  */
 export class PostgresDatabase implements ChangeSource<string> {
+  unmatchedExclusions: readonly string[] = []
   readonly #context: SourceContext
   readonly #client: Client
   readonly #catalog: Catalog
@@ -75,7 +76,7 @@ export class PostgresDatabase implements ChangeSource<string> {
       await preparePublication(context, client)
       if (context.config['slot.drop.on.stop']) context.resources.defer(() => database.#dropSlot())
     }
-    await database.#catalog.reportFilters()
+    database.unmatchedExclusions = await database.#catalog.reportFilters()
     return database
   }
 

@@ -1,8 +1,9 @@
 /** Creates the publication, and keeps it as `planPublication` decides. */
 import { ConnectError, type TableProblem } from '@naru/connect-api'
-import { takesSnapshots } from '@naru/relational'
+import { isOutbox, takesSnapshots } from '@naru/relational'
 import pg from 'pg'
 import { parseIdentityRules } from './identity-rules.ts'
+import { onPublished } from './late-outboxes.ts'
 import { type PublicationState, planPublication } from './publication-plan.ts'
 import { type PublicationSettings, unloggedKeys, warningOf } from './publication-risks.ts'
 import { activeGuardQuery, installGuard, withoutIdentityQuery } from './replica-identity.ts'
@@ -130,9 +131,12 @@ export async function updatePublication(
     // Waiting for one lock while holding another could make a migration a deadlock's victim.
     const timeoutMs = lockTimeoutMs[group.length === 1 ? phase : 'running']
     if (!(await alterPublication(client, name, action, group, timeoutMs))) isComplete = false
-    else if (action === 'ADD' && !takesSnapshots(config)) {
-      for (const table of group)
-        context.logger.warn('table-published-without-rows', { table: qualifiedName(table) })
+    else if (action === 'ADD') {
+      for (const table of group) {
+        if (isOutbox(context, qualifiedName(table))) await onPublished(context, client, table.oid)
+        else if (!takesSnapshots(config))
+          context.logger.warn('table-published-without-rows', { table: qualifiedName(table) })
+      }
     }
   }
   const tables = changes.length === 0 ? before : await listTables(config, client)

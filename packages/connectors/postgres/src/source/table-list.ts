@@ -143,15 +143,15 @@ export function capturedTables(
   return tables.filter((table) => isSource(table) && filter(table, table.ancestors))
 }
 
-/** Logs the patterns that have no effect. */
-export function reportFilters(context: SourceContext, tables: readonly ListedTable[]): void {
+/** Logs the patterns that have no effect, and returns those of `column.exclude.list`. */
+export function reportFilters(context: SourceContext, tables: readonly ListedTable[]): string[] {
   const captured = capturedTables(context.config, tables)
   const direct = new Set(captured.map(({ oid }) => oid))
   const above = new Set(captured.flatMap(({ ancestors }) => ancestors.map(({ oid }) => oid)))
   const filtered = tables.map(({ oid, schema: namespace, name, columns }) => {
     return { namespace, name, columns, isCaptured: direct.has(oid) || above.has(oid) }
   })
-  reportUnmatchedFilters(context, 'schema', filtered)
+  return reportUnmatchedFilters(context, 'schema', filtered)
 }
 
 /** The tables with rows that the filters include, and whose changes the log does not deliver. */

@@ -1,6 +1,7 @@
 import { RetriableError } from '@naru/connect-api'
 import {
   type EventSource,
+  outboxOrder,
   overrideOf,
   reportUnusedOverrides,
   type SnapshotTable,
@@ -43,10 +44,14 @@ export async function snapshotTables(
       (column) =>
         table.includes(column) && (!result || result.fields.some((it) => it.name === column)),
     )
-    const select = `SELECT ${selected.map(pg.escapeIdentifier).join(', ')} FROM ${from}`
+    // Sorting each partition would not sort their table.
+    const order = listed.ancestors.length === 0 ? outboxOrder(context, table) : undefined
+    const orderBy = order ? ` ORDER BY ${order.map(pg.escapeIdentifier)}` : ''
+    const select = `SELECT ${selected.map(pg.escapeIdentifier).join(', ')} FROM ${from}${orderBy}`
     tables.push({
       table,
       facts: facts.get(name.oid),
+      isSorted: order !== undefined,
       source: snapshotSource(context, name, lsn),
       async *rows() {
         if (denied.has(listed)) throw denied.get(listed)

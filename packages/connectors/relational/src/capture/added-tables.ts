@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { SourceOffset, SourcePosition } from '@naru/connect-api'
 import type { CaptureContext } from './capture-config.ts'
 import { nameFilter } from './filters.ts'
+import { inTopicOrder } from './table-topics.ts'
 import type { TableVersions } from './table-versions.ts'
 
 const filterKey = /^(schema|database|table)\.(in|ex)clude\.list$/
@@ -43,16 +44,25 @@ export class AddedTables {
     return [{ partition: this.#partition, offset: isEmpty ? null : this.#current }]
   }
 
-  /** Gives each captured table a state, and with `mayLoad` starts the loads of the added ones. */
-  async load(versions: TableVersions, names: readonly string[], mayLoad: boolean): Promise<void> {
+  /**
+   * Gives each captured table a state, and with `mayLoad` starts the loads of the added ones.
+   * `isFirst` says that the log has no position yet, so that every table counts as added.
+   */
+  async load(
+    versions: TableVersions,
+    names: readonly string[],
+    { mayLoad, isFirst }: { mayLoad: boolean; isFirst: boolean },
+  ): Promise<void> {
     const [wasIncluded, isIncluded] = [filterOf(this.#previous), filterOf(this.#current)]
-    for (const name of new Set(names)) {
+    for (const name of inTopicOrder(names)) {
       await versions.load(name)
       const isKnown = versions.stateOf(name) !== undefined
       if (!isKnown) versions.update(name, {})
+      if (!isFirst && (!isIncluded(name) || wasIncluded(name))) continue
+      if (versions.isOutbox(name))
+        versions.update(name, { backlog: mayLoad ? 'added' : 'unwanted', facts: null })
       // A table that was captured at an earlier time may have lost rows since.
-      if (mayLoad && isIncluded(name) && !wasIncluded(name))
-        versions.update(name, { rows: isKnown ? 'replaced' : 'added' })
+      else if (mayLoad) versions.update(name, { rows: isKnown ? 'replaced' : 'added' })
     }
   }
 }

@@ -20,11 +20,14 @@ import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import { heartbeat } from './envelope.ts'
 import { LogCursor } from './log-cursor.ts'
 import { reportingProgress } from './log-progress.ts'
+import { sendBacklogs } from './outbox-backlogs.ts'
+import { lateOutboxError, requireOrder } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
 import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
 import { TableHealth } from './table-health.ts'
 import { isPermanent } from './table-revision.ts'
+import { inTopicOrder } from './table-topics.ts'
 import { allowsReload, parseState, TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
@@ -54,6 +57,8 @@ export interface LogState {
 
 /** A database. Its connections belong to the task's resources. */
 export interface ChangeSource<Raw> {
+  /** The patterns of `column.exclude.list` that matched no captured column on connecting. */
+  readonly unmatchedExclusions?: readonly string[]
   /** The server's time, in epoch milliseconds. */
   now(): Promise<number>
   /** Returns the reason if the log cannot be resumed from `position`. */
@@ -87,6 +92,7 @@ export async function* captureChanges<Raw>(
     const source = await abortable(connect(), context.signal)
     const serverMs = await abortable(source.now(), context.signal)
     const versions = new TableVersions(context, Math.max(0, serverMs - context.clock.now()))
+    await versions.open(source.unmatchedExclusions ?? [])
     const health = new TableHealth(context, versions, await context.offset(partitionOf(context)))
     const offset = yield* prepare(context, source, { versions, health }, explain)
     if (context.config['snapshot.mode'] !== 'initial_only')
@@ -130,13 +136,16 @@ async function* prepare<Raw>(
   const isSnapshotDue = offset === undefined || isInterrupted || mode === 'always'
   const added = await AddedTables.open(context)
   if (!takesSnapshots(config) || !isSnapshotDue) {
+    const isFirst = offset === undefined
     offset ??= await abortable(source.initialPosition(), signal)
     const mayLoad = takesSnapshots(config) && mode !== 'initial_only'
     const names = await abortable(source.listTables(), signal)
-    await added.load(versions, names, mayLoad)
+    await added.load(versions, names, { mayLoad, isFirst })
     await endAbandonedLoads(context, versions, new Set(names))
     if (!takesSnapshots(config) || versions.needsCommit) yield* commit(context, offset, versions)
     if (added.hasNewFilters) yield* commit(context, offset, added)
+    yield* sendBacklogs(context, source, versions)
+    if (versions.needsCommit) yield* commit(context, offset, versions)
     return offset
   }
 
@@ -157,7 +166,12 @@ async function* prepare<Raw>(
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
   health.report({ isSnapshot: true })
   const unread = new Set<string>()
-  const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, unread)
+  const tables = interruptibleTables(
+    context,
+    requireOrder(context, snapshot.tables),
+    snapshot.monitor,
+    unread,
+  )
   const onFailure = (name: string, cause: unknown) => {
     const error = explain(cause)
     if (!isPermanent(error) || !versions.onMissingRows(name, error)) throw cause
@@ -202,7 +216,7 @@ function isolated<Raw>(
 ): SnapshotTable<Raw> {
   async function* rows() {
     try {
-      if (from.table.shape.problem === undefined) yield* from.rows()
+      if (!from.table.isWithheld) yield* from.rows()
     } catch (error) {
       onFailure(from.table.name, error)
     }
@@ -221,8 +235,8 @@ async function versionSnapshot<Raw>(
   { isAfterGap, startsLog }: { isAfterGap: boolean; startsLog: boolean },
 ): Promise<string[]> {
   const loads: string[] = []
+  for (const name of inTopicOrder(tables.map(({ table }) => table.name))) await versions.load(name)
   for (const [name, parts] of Map.groupBy(tables, ({ table }) => table.name)) {
-    await versions.load(name)
     const isComplete = overrideOf(config, name) === undefined
     // The deletes within a gap, or before a reset of the offsets, are lost. Sinks must therefore
     // remove the rows that the snapshot lacks.
@@ -231,7 +245,7 @@ async function versionSnapshot<Raw>(
     for (const { table, facts } of parts) {
       const known = startsLog ? undefined : versions.factsOf(name)
       const rows = replaces ? ({ rows: 'snapshot' } as const) : {}
-      versions.update(name, { shape: table.shape, facts: known ?? facts, ...rows })
+      versions.update(name, { shape: table.shape, facts: known ?? facts, backlog: null, ...rows })
     }
     const due = replaces || (startsLog && isComplete) ? versions.stateOf(name)?.due : undefined
     if (due?.rows === 'all') loads.push(name)
@@ -309,6 +323,7 @@ async function* stream<Raw>(
       if (!context.exactlyOnce) yield* commit(context, offset, undefined, records)
       yield* commit(context, offset, versions, context.exactlyOnce ? records : [])
       log.acknowledge?.(position)
+      if (versions.lateOutbox !== undefined) throw lateOutboxError(context, versions.lateOutbox)
       continue
     }
     const offsets = offsetsOf(context, offset, versions)

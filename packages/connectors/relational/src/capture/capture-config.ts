@@ -6,6 +6,7 @@ import {
   type SourceTaskContext,
 } from '@naru/connect-api'
 import { splitPatterns } from '@naru/patterns'
+import { requireQualified } from './column-filter.ts'
 import { anchored, parseKeyColumns } from './filters.ts'
 import { nameAdjustmentModes } from './names.ts'
 
@@ -52,6 +53,12 @@ export const captureKeys = {
     oneOf: ['initial', 'initial_only', 'no_data', 'schema_only', 'never', 'always', 'when_needed'],
     isCaseInsensitive: true,
     documentation: 'When to read the existing rows.',
+  },
+  'naru.outbox.late.handling.mode': {
+    type: 'string',
+    default: 'fail',
+    oneOf: ['fail', 'snapshot', 'skip'],
+    documentation: 'What to do with an outbox that was written before the log had its changes.',
   },
   'tombstones.on.delete': {
     type: 'boolean',
@@ -250,6 +257,8 @@ export function validateFilters(
       problems.push({ key: exclude, message: `${exclude} cannot be combined with ${include}` })
     }
   }
+  if (problems.length === 0)
+    check('column.exclude.list', (list) => requireQualified(list, namespace))
   check('message.key.columns', parseKeyColumns)
   for (const [key, parse] of Object.entries(parsers)) check(key, parse)
   const key = 'snapshot.select.statement.overrides'

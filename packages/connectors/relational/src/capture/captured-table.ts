@@ -19,9 +19,10 @@ import {
 } from '@naru/data'
 import { setOwn } from '@naru/data/internal'
 import { type captureKeys, isSignalTable } from './capture-config.ts'
+import { ColumnFilter } from './column-filter.ts'
 import type { ColumnType } from './column-types.ts'
 import { type EventSource, envelopeSchema, zeroOf } from './envelope.ts'
-import { nameFilter } from './filters.ts'
+import type { Layout } from './hidden-columns.ts'
 import {
   formatInitialValue,
   type InitialValue,
@@ -66,6 +67,8 @@ export interface TableDefinition<Raw> {
   readonly sourceSchema: DataSchema
   /** Why the table can have no events, if the database's catalog shows a reason. */
   readonly problem?: TableProblem | undefined
+  /** What the database knows of the columns besides their names. */
+  readonly layout?: Partial<Layout>
 }
 
 /** A row for which no event can be sent. */
@@ -98,6 +101,8 @@ export class CapturedTable<Raw> {
   readonly shape: TableShape
   /** Gets a row that is not tolerated. Returns whether the task may go on without its event. */
   onInvalidRow: ((row: InvalidRow) => boolean) | undefined
+  /** Set while the table's state has a problem. The table then has no events. */
+  isWithheld: boolean
   #invalidColumn: string | undefined
   readonly #context: Context
   readonly #definition: TableDefinition<Raw>
@@ -117,7 +122,7 @@ export class CapturedTable<Raw> {
     this.#context = context
     this.#definition = definition
     this.#topic = changeTopic(config, definition.name)
-    const isIncluded = nameFilter(config['column.include.list'], config['column.exclude.list'])
+    const filter = ColumnFilter.of(config)
     const columns = definition.columns.flatMap(({ type, ...column }, index) => {
       if (type === undefined) {
         logger.warn('column-type-unsupported', { table: definition.name, column: column.name })
@@ -130,7 +135,7 @@ export class CapturedTable<Raw> {
     })
     const hasSignals = isSignalTable(config, definition.name)
     this.#valueColumns = columns.filter(
-      ({ name }) => hasSignals || isIncluded(`${definition.name}.${name}`),
+      ({ name }) => hasSignals || !filter.hides(definition.name, name, definition.layout?.parents),
     )
     this.#skipped = config['skipped.operations'].filter((op) => !hasSignals || op !== 'c')
     const { key, problem } = selectKey(config, definition, columns, this.#valueColumns)
@@ -150,7 +155,9 @@ export class CapturedTable<Raw> {
       omitted: definition.columns.map(({ name }) => name).filter((name) => !this.includes(name)),
       isReadable: problem === undefined && this.primaryKeyFields !== undefined,
       ...(problem && { problem }),
+      layout: { columns: definition.columns.map(({ name }) => ({ name })), ...definition.layout },
     }
+    this.isWithheld = problem !== undefined
   }
 
   get name(): string {
@@ -209,7 +216,7 @@ export class CapturedTable<Raw> {
 
   /** A row of the snapshot. */
   read(out: ConnectRecord[], row: Row<Raw>, source: EventSource): void {
-    if (this.shape.problem === undefined) this.#append(out, 'r', null, row, source)
+    if (!this.isWithheld) this.#append(out, 'r', null, row, source)
   }
 
   /** `before` is null for an insert and if the log omits it. `after` is null for a delete. */
@@ -220,7 +227,7 @@ export class CapturedTable<Raw> {
     after: Row<Raw> | null,
     source: EventSource,
   ): void {
-    if (this.#skipped.includes(op) || this.shape.problem !== undefined) return
+    if (this.#skipped.includes(op) || this.isWithheld) return
     if (op === 't') out.push(this.#event(op, absent, null, null, source, this.#truncateHeaders()))
     else this.#append(out, op, before, after, source)
   }

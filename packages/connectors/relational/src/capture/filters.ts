@@ -46,7 +46,8 @@ export interface FilteredTable {
 
 /**
  * Logs `filter-unmatched` for each pattern that has no effect, and `no-table-captured` if nothing
- * is left. Neither is an error, because the table may be created later.
+ * is left. Neither is an error, because the table may be created later. Returns those patterns of
+ * `column.exclude.list`.
  * @param level Names the include and exclude lists above the tables.
  * @param tables All tables that the user can see.
  */
@@ -54,7 +55,8 @@ export function reportUnmatchedFilters(
   { config, logger }: { config: Readonly<Record<string, unknown>>; logger: Logger },
   level: 'schema' | 'database',
   tables: readonly FilteredTable[],
-): void {
+): string[] {
+  const exclusions: string[] = []
   const captured = tables.filter(({ isCaptured }) => isCaptured)
   const qualified = ({ namespace, name }: FilteredTable) => `${namespace}.${name}`
   const columns = captured.flatMap((table) =>
@@ -79,6 +81,7 @@ export function reportUnmatchedFilters(
       const expression = anchored(pattern)
       if (!names.some((name) => expression.test(name))) {
         logger.warn('filter-unmatched', { key, pattern })
+        if (key === 'column.exclude.list') exclusions.push(pattern)
       }
     }
   }
@@ -89,4 +92,5 @@ export function reportUnmatchedFilters(
     logger.warn('filter-unmatched', { key: 'signal.data.collection', pattern: signals })
   }
   if (captured.length === 0) logger.warn('no-table-captured')
+  return exclusions
 }

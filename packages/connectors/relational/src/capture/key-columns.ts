@@ -35,6 +35,11 @@ export function selectKey<Column extends NamedColumn>(
         hint: 'Change the key or its type, or exclude the table. For PostgreSQL, you can remove include.unknown.datatypes=false instead.',
       })
     })
+    requireVisible(
+      config,
+      table.name,
+      key.filter((column) => !valueColumns.includes(column)),
+    )
     requireDistinctFields(table.name, key)
     requireDistinctFields(table.name, valueColumns)
     return { key }
@@ -58,6 +63,19 @@ function keyNames(config: CaptureConfig, table: Definition): readonly string[] {
     throw new ConnectError(`No column of ${table.name} matches ${pattern.source}`, {
       hint: 'Correct message.key.columns.',
     })
+  })
+}
+
+/** An excluded column may be in the record key only if `message.key.columns` asks for that. */
+function requireVisible(
+  config: CaptureConfig,
+  table: string,
+  hidden: readonly NamedColumn[],
+): void {
+  const [column] = hidden
+  if (!column || config['column.exclude.list'] === '' || keyOverride(config, table)) return
+  throw new ConnectError(`column.exclude.list cannot hide ${table}.${column.name}, a key column`, {
+    hint: `Choose the key's columns with message.key.columns=${table}:COLUMN. An excluded column that you name there is published in keys.`,
   })
 }
 

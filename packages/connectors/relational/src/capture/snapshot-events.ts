@@ -7,6 +7,8 @@ export interface SnapshotTable<Raw> {
   readonly source: EventSource
   /** What the log's reader will compare the catalog with. */
   readonly facts?: unknown
+  /** Whether `rows` has all rows of the table in `outboxOrder`. */
+  readonly isSorted?: boolean
   /** After an error that concerns only this table, the other tables must remain readable. */
   rows(): AsyncIterable<readonly Row<Raw>[]>
 }

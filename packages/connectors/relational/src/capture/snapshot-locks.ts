@@ -7,6 +7,7 @@
  */
 import { RetriableError, sleep } from '@naru/connect-api'
 import type { CaptureContext } from './capture-config.ts'
+import { isOutbox } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
 import type { SnapshotTable } from './snapshot-events.ts'
 
@@ -76,15 +77,19 @@ export class LockMonitor implements Disposable {
  * tables come first.
  */
 export function interruptibleTables<Raw>(
-  { config, exactlyOnce }: CaptureContext,
+  context: CaptureContext,
   tables: readonly SnapshotTable<Raw>[],
   monitor: Pick<LockMonitor, 'hasTerminated'>,
   unread: Set<string>,
 ): SnapshotTable<Raw>[] {
+  const { config, exactlyOnce } = context
   // A reload repeats the rows that were read, whereas a restart aborts their transaction.
   const hasReloads = !exactlyOnce && config['snapshot.mode'] !== 'initial_only'
   const canReload = ({ table }: SnapshotTable<Raw>) =>
-    hasReloads && table.shape.isReadable && overrideOf(config, table.name) === undefined
+    hasReloads &&
+    table.shape.isReadable &&
+    !isOutbox(context, table.name) &&
+    overrideOf(config, table.name) === undefined
   async function* rowsOf(from: SnapshotTable<Raw>) {
     try {
       if (!monitor.hasTerminated) return yield* from.rows()

@@ -25,7 +25,7 @@ export function tablesIn(
     return {
       server,
       table,
-      topic: changeTopic(config, table),
+      topic: state.topic ?? changeTopic(config, table),
       version: state.version,
       baseline: baselineOf(state),
       isLoading: Boolean(log?.['snapshot']) || state.due?.rows === 'all' || omissions.has(table),

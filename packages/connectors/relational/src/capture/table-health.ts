@@ -103,8 +103,9 @@ export class TableHealth {
     return this.#omissions.size === 0 ? {} : { set_aside: JSON.stringify([...this.#omissions]) }
   }
 
-  /** Returns the records that can be sent, and sets the tables of the others aside. */
-  async screen(records: ConnectRecord[]): Promise<ConnectRecord[]> {
+  /** Returns the records that can be sent, each for its topic. Sets the others' tables aside. */
+  async screen(events: ConnectRecord[]): Promise<ConnectRecord[]> {
+    const records = this.#versions.topics.route(events)
     const rejected = records.length > 0 ? await this.#context.findRejected?.(records) : undefined
     if (!rejected?.size) return records
     const deletes = new Map<ConnectRecord, ConnectRecord>()
@@ -221,8 +222,9 @@ export class TableHealth {
    */
   #onMissingRows(table: string, error: ConnectError): boolean {
     if (!this.#maySetAside(table)) return false
-    if (this.#versions.stateOf(table)?.shape?.isReadable === false)
-      return this.#addOmission(table, problemOf(error), [])
+    const { shape } = this.#versions.stateOf(table) as TableState
+    if (shape?.isReadable === false)
+      return this.#addOmission(table, { ...problemOf(error), column: shape.problem?.column }, [])
     this.#versions.update(table, { rows: 'replaced' })
     this.onUnreadable(table, error)
     this.#context.reportTable(table, { state: 'SET_ASIDE', ...problemOf(error) })

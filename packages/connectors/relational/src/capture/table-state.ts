@@ -24,6 +24,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { assert } from '@naru/base'
 import type { TableProblem } from '@naru/connect-api'
 import type { Progress } from '../incremental/snapshot-queue.ts'
+import type { Hiding, Layout } from './hidden-columns.ts'
+import type { Backlog } from './outboxes.ts'
 import type { Reread } from './reread.ts'
 import { noVersions, type Versions } from './table-version.ts'
 
@@ -53,6 +55,8 @@ export interface TableShape {
   readonly isReadable: boolean
   /** Why the table has no events at all, such as a key of an unsupported type. */
   readonly problem?: TableProblem
+  /** Only in a description of the table. A state stores its `hiding` instead. */
+  readonly layout?: Layout
 }
 
 /** What the source still has to send for a change. */
@@ -77,6 +81,11 @@ export interface TableState extends Versions {
   readonly isDropped?: boolean | undefined
   /** Set until a record has the columns of this version. An empty table sends none by itself. */
   readonly isUndescribed?: boolean | undefined
+  /** Undefined without column filters. */
+  readonly hiding?: Hiding | undefined
+  /** Set if another table has the topic that this one's name gives. */
+  readonly topic?: string | undefined
+  readonly backlog?: Backlog | undefined
 }
 
 /** What has happened to a table's rows without events, and what its events consist of now. */

@@ -14,7 +14,9 @@ import {
 } from '@naru/connect-api'
 import { type CaptureConfig, type CaptureContext, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable } from './captured-table.ts'
+import { ColumnGuard, type Renaming } from './column-guard.ts'
 import { changeTopic } from './names.ts'
+import { type Backlog, isOutbox, lateOutboxKey } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
 import { revisionOf } from './table-revision.ts'
 import {
@@ -25,13 +27,21 @@ import {
   type TableChange,
   type TableState,
 } from './table-state.ts'
+import { TableTopics } from './table-topics.ts'
 import { tableVersionHeader } from './table-version.ts'
 
-type Context = Pick<CaptureContext, 'config' | 'clock' | 'logger' | 'offset' | 'lastRecords'>
-type Table = Pick<CapturedTable<unknown>, 'name' | 'shape' | 'header' | 'stamp' | 'onInvalidRow'>
+type Context = Pick<
+  CaptureContext,
+  'config' | 'clock' | 'logger' | 'offset' | 'offsets' | 'lastRecords' | 'isOutbox'
+>
+type Table = Pick<
+  CapturedTable<unknown>,
+  'name' | 'shape' | 'header' | 'stamp' | 'onInvalidRow' | 'isWithheld'
+>
 
 /** A change, and what the database's own reader wants to remember about the table, as JSON. */
-export type TableUpdate = TableChange & { readonly facts?: unknown }
+export type TableUpdate = TableChange &
+  Renaming & { readonly facts?: unknown; readonly backlog?: Backlog | null }
 
 interface Entry {
   readonly state: TableState
@@ -48,6 +58,10 @@ interface Entry {
 export class TableVersions {
   readonly #context: Context
   readonly #lagMs: number
+  readonly #guard: ColumnGuard
+  readonly topics: TableTopics
+  /** An outbox that the reader has found to be late. The task must stop once that is stored. */
+  lateOutbox: string | undefined
   /** Undefined for a table that has no stored state. */
   readonly #entries = new Map<string, Entry | undefined>()
   /** For a table that has had records and lost its state, the last version in its topic, or 0. */
@@ -72,6 +86,20 @@ export class TableVersions {
   constructor(context: Context, lagMs = 0) {
     this.#lagMs = lagMs
     this.#context = context
+    this.#guard = new ColumnGuard(context.config)
+    this.topics = new TableTopics(context.config)
+  }
+
+  /** Learns what concerns other tables from every stored state, even of a table that is gone. */
+  async open(unmatchedExclusions: readonly string[]): Promise<void> {
+    const { config, offsets } = this.#context
+    this.#guard.unmatched = unmatchedExclusions
+    for (const { partition, offset } of (await offsets?.()) ?? []) {
+      const { server, table } = partition
+      if (server !== config['topic.prefix'] || typeof table !== 'string' || !offset) continue
+      this.#guard.remember(table, offset)
+      this.topics.set(table, parseJson(offset['topic']))
+    }
   }
 
   get needsCommit(): boolean {
@@ -98,22 +126,60 @@ export class TableVersions {
   async load(name: string): Promise<void> {
     if (this.#entries.has(name)) return
     const offset = await this.#context.offset(this.#partitionOf(name))
-    if (offset !== undefined) return this.#put(parseState(name, offset), parseJson(offset['facts']))
+    const state = offset && parseState(name, offset)
+    if (state === undefined) return this.#loadNew(name)
+    this.#put(state, parseJson(offset?.['facts']))
+    if (state.topic !== undefined || !this.topics.isContested(name)) return
+    // Tables that already share a topic keep it, unless it has never had a record.
     const { config, lastRecords } = this.#context
-    const records = await lastRecords?.(changeTopic(config, name))
-    const own = records
-      ?.map(revisionOf)
-      .flatMap((it) =>
-        it?.server === config['topic.prefix'] && it.table === name ? it.version : [],
-      )
+    if (!lastRecords || (await lastRecords(changeTopic(config, name))) !== undefined) return
+    this.#store({ ...state, topic: this.#moveTopic(name) }, this.factsOf(name))
+    this.#needsCommit = true
+  }
+
+  async #loadNew(name: string): Promise<void> {
+    const { config, lastRecords } = this.#context
+    const revisionsIn = async (topic: string) => {
+      const records = await lastRecords?.(topic)
+      const all = records?.flatMap((it) => revisionOf(it) ?? []) ?? []
+      const [own, others] = [true, false].map((isOwn) =>
+        all.filter((it) => it.server === config['topic.prefix'] && (it.table === name) === isOwn),
+      ) as [typeof all, typeof all]
+      return { own, others, hasExpired: records?.length === 0 }
+    }
+    const topic = changeTopic(config, name)
+    let last = await revisionsIn(topic)
+    // After a reset of the offsets, only its records show whose topic it is.
+    const isTaken =
+      last.own.length === 0 && last.others.some((it) => changeTopic(config, it.table) === topic)
+    if (isTaken || this.topics.isContested(name)) last = await revisionsIn(this.#moveTopic(name))
+    else this.topics.set(name, undefined)
     // If all records have expired, assume that they were this table's.
-    if (own && (own.length > 0 || records?.length === 0)) {
+    if (last.own.length > 0 || last.hasExpired)
       this.#lostVersions.set(
         name,
-        own.reduce((a, b) => Math.max(a, b), 0),
+        last.own.reduce((a, b) => Math.max(a, b.version), 0),
       )
-    }
     if (!this.#entries.has(name)) this.#entries.set(name, undefined)
+  }
+
+  #moveTopic(table: string): string {
+    const topic = this.topics.move(table)
+    this.#context.logger.warn('topic-name-taken', { table, topic })
+    return topic
+  }
+
+  isOutbox(name: string): boolean {
+    return isOutbox(this.#context, name)
+  }
+
+  /** Call this before an outbox's next change if it is late (outboxes.ts). Sets `needsCommit`. */
+  onLateRows(name: string, facts?: unknown): void {
+    const isSkipped = this.#context.config[lateOutboxKey] === 'skip'
+    if (isSkipped) this.#context.logger.warn('outbox-messages-skipped', { table: name })
+    else this.lateOutbox = name
+    this.update(name, { facts, backlog: isSkipped ? null : 'late' })
+    this.#needsCommit = true
   }
 
   /** Whether the table has had records but has no state, as after a reset of the offsets. */
@@ -126,7 +192,7 @@ export class TableVersions {
   }
 
   factsOf<Facts>(name: string): Facts | undefined {
-    return this.#entries.get(name)?.facts as Facts | undefined
+    return (this.#entries.get(name)?.facts ?? undefined) as Facts | undefined
   }
 
   /** @throws ConnectError if the new shape has a problem, and the table cannot be set aside. */
@@ -140,14 +206,23 @@ export class TableVersions {
     if (!this.onMissingRows(name, error) && update.shape !== undefined) throw error
   }
 
-  #apply(name: string, { facts = this.factsOf(name), ...change }: TableUpdate): void {
+  #apply(name: string, { facts = this.factsOf(name), backlog, ...update }: TableUpdate): void {
     const { clock, config } = this.#context
     const previous = this.stateOf(name)
-    const state = nextState(name, previous, change, {
+    const { shape, hiding } = this.#guard.review(name, previous, update)
+    const change = { ...update, shape }
+    const next = nextState(name, previous, change, {
       nowMs: Math.max(clock.now() + this.#lagMs, (this.#lostVersions.get(name) ?? -1) + 1),
       mayClear: !config['skipped.operations'].includes('t'),
-      mayReload: mayReload(config, name),
+      mayReload: mayReload(config, name) && !this.isOutbox(name),
     })
+    const owed = backlog === undefined ? next.backlog : backlog
+    const state: TableState = {
+      ...next,
+      hiding,
+      topic: this.topics.movedTo(name),
+      backlog: owed === null || (owed === 'unwanted' && facts) ? undefined : owed,
+    }
     const stored = previous && formatState(previous, this.factsOf(name))
     if (isDeepStrictEqual(formatState(state, facts), stored)) return
     // Learning a table's first shape does not change its version, so it needs no immediate commit.
@@ -165,7 +240,10 @@ export class TableVersions {
     this.#adopted = table
     const entry = this.#entries.get(name)
     if (entry?.state.isUndescribed) this.onDescribed(name)
-    if (entry !== undefined && entry.header === table.header) return this.#needsCommit
+    if (entry !== undefined && entry.header === table.header) {
+      table.isWithheld = entry.state.shape?.problem !== undefined
+      return this.#needsCommit
+    }
     this.update(name, { shape, facts: entry?.facts ?? facts })
     const state = this.stateOf(name) as TableState
     if (state.version !== entry?.state.version) this.unchecked.add(name)
@@ -181,6 +259,13 @@ export class TableVersions {
     const entry = this.#entries.get(table.name)
     const shape = entry?.state.shape
     if (entry === undefined || !shape || compareShapes(shape, table.shape) !== 'none') return false
+    table.isWithheld = shape.problem !== undefined
+    // Columns that have swapped their names leave the shape as it was.
+    const isNew = table.header !== entry.header && !table.isWithheld
+    if (isNew && this.#guard.review(table.name, entry.state, table).shape?.problem) {
+      table.isWithheld = true
+      return false
+    }
     table.onInvalidRow = this.onInvalidRow
     table.stamp(entry.header, shape.columns)
     return true
@@ -282,6 +367,9 @@ function formatState(state: TableState, facts: unknown): SourcePosition {
     facts,
     dropped: isDropped,
     undescribed: state.isUndescribed,
+    hiding: state.hiding,
+    topic: state.topic,
+    backlog: state.backlog,
   })
   const texts = parts.flatMap(([name, part]) => (part ? [[name, JSON.stringify(part)]] : []))
   return { version, cleared, rewritten, reloaded, replaced, loaded, ...Object.fromEntries(texts) }
@@ -301,5 +389,8 @@ export function parseState(table: string, offset: SourcePosition): TableState {
     due: parseJson(offset['due']),
     isDropped: parseJson(offset['dropped']),
     isUndescribed: parseJson(offset['undescribed']),
+    hiding: parseJson(offset['hiding']),
+    topic: parseJson(offset['topic']),
+    backlog: parseJson(offset['backlog']),
   }
 }

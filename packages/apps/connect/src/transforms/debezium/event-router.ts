@@ -108,8 +108,9 @@ export const eventRouter = transformation(
         logger[behavior](message)
       }
       if (op !== 'c' && op !== 'r') return null
-      // DDL makes a source read old rows again, and their messages have been sent.
-      if (record.headers?.some(({ key }) => key === '__naru.reread')) return null
+      // A source that reads old rows again says whether their messages have been sent.
+      const reread = record.headers?.findLast(({ key }) => key === '__naru.reread')
+      if (reread !== undefined && reread.value !== 'new') return null
       const row = dataAt(event, ['after'])
       const route = dataAt(row, [config['route.by.field']])
       if (route.value === null) throw new DataError(`Column ${config['route.by.field']} is null`)
@@ -119,7 +120,7 @@ export const eventRouter = transformation(
         timestampColumn === '' ? dataAt(event, ['ts_ms']) : dataAt(row, [timestampColumn])
       // A message outlives its row. With the table's version, a sink would delete the messages
       // when the outbox is truncated, and omit those that a reload seems to replace.
-      const kept = record.headers?.filter(({ key }) => key !== '__naru.table') ?? []
+      const kept = record.headers?.filter((it) => it.key !== '__naru.table' && it !== reread) ?? []
       return {
         ...record,
         topic: topicOf(displayText(route)),

@@ -1,0 +1,71 @@
+import type { SourceOffset } from '@naru/connect-api'
+import { type CaptureConfig, isSignalTable } from './capture-config.ts'
+import { ColumnFilter } from './column-filter.ts'
+import { afterReassignment, type Hiding, noHiding, reviewColumns } from './hidden-columns.ts'
+import type { TableShape, TableState } from './table-state.ts'
+
+/** What DDL has done to names, for a database whose tables and columns have no ids. */
+export interface Renaming {
+  /** The name that the table had before. */
+  readonly formerName?: string
+  /** The names, in lower case, that now belong to other columns. */
+  readonly reassigned?: readonly string[]
+}
+
+/** Applies hidden-columns.ts to the tables of one run of a task. */
+export class ColumnGuard {
+  /** The exclusions that matched no captured column when the task started. */
+  unmatched: readonly string[] = []
+  readonly #config: CaptureConfig
+  /** By table id, the last name under which the table had no problem. */
+  readonly #names = new Map<number, string>()
+
+  constructor(config: CaptureConfig) {
+    this.#config = config
+  }
+
+  /** Learns the name of a table that may have been renamed while the task did not run. */
+  remember(table: string, offset: SourceOffset['offset']): void {
+    const { tableId }: Partial<Hiding> = JSON.parse(String(offset?.['hiding'] ?? '{}'))
+    if (tableId === undefined || (offset?.['dropped'] && this.#names.has(tableId))) return
+    this.#names.set(tableId, table)
+  }
+
+  /** Returns the shape to store, which has a problem if it could reveal a hidden column. */
+  review(
+    table: string,
+    previous: TableState | undefined,
+    {
+      shape: described,
+      formerName,
+      reassigned = [],
+    }: Renaming & { shape?: TableShape | undefined },
+  ): { shape: TableShape | undefined; hiding: Hiding | undefined } {
+    const filter = ColumnFilter.of(this.#config)
+    const { layout, ...rest } = described ?? {}
+    const shape = described && (rest as TableShape)
+    if (filter.isEmpty || isSignalTable(this.#config, table)) return { shape, hiding: undefined }
+    const stored = afterReassignment(hidingOf(previous), reassigned)
+    const alias = formerName ?? this.#names.get(layout?.tableId ?? -1) ?? table
+    const isNews = alias !== table && !stored.aliases.includes(alias)
+    const before = isNews ? { ...stored, aliases: [...stored.aliases, alias] } : stored
+    if (shape === undefined || layout === undefined) return { shape, hiding: before }
+    const earlier = namesIn(previous?.shape)
+    const { unmatched } = this
+    const { hiding, problem } = reviewColumns(before, { filter, table, layout, earlier, unmatched })
+    if (problem !== undefined && shape.problem === undefined)
+      return { shape: { ...shape, isReadable: false, problem }, hiding }
+    if (layout.tableId !== undefined) this.#names.set(layout.tableId, table)
+    return { shape, hiding }
+  }
+}
+
+/** A state that was stored without column filters has the names of its columns in its shape. */
+function hidingOf({ hiding, shape }: Partial<TableState> = {}): Hiding {
+  if (hiding !== undefined || shape === undefined) return hiding ?? noHiding
+  return { ...noHiding, columns: namesIn(shape).map((name) => ({ name })) }
+}
+
+function namesIn(shape: TableShape | undefined): string[] {
+  return shape ? [...shape.columns.map(({ name }) => name), ...shape.omitted] : []
+}

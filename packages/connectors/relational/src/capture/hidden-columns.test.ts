@@ -1,0 +1,115 @@
+import * as fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { ColumnFilter, requireQualified } from './column-filter.ts'
+import { type Hiding, type Layout, noHiding, reviewColumns } from './hidden-columns.ts'
+
+const filters = new Map<string, ColumnFilter>()
+
+/** Returns a function that describes the table `s.users`, and returns the column at fault. */
+function reviewer(unmatched: readonly string[] = []) {
+  let hiding: Hiding = noHiding
+  const earlier: string[] = []
+  return (list: string, columns: string | Layout, key = 'column.exclude.list') => {
+    const lists = { 'column.include.list': '', 'column.exclude.list': '', [key]: list }
+    const filter = filters.getOrInsertComputed(key + list, () => ColumnFilter.of(lists))
+    const layout =
+      typeof columns === 'string'
+        ? { columns: columns.split(' ').map((name) => ({ name })) }
+        : columns
+    const result = reviewColumns(hiding, { filter, table: 's.users', layout, earlier, unmatched })
+    earlier.push(...layout.columns.map(({ name }) => name))
+    hiding = JSON.parse(JSON.stringify(result.hiding))
+    return result.problem && (result.problem.column ?? result.problem.reason)
+  }
+}
+
+it('no migration puts the values of a hidden column under a name that is published', () => {
+  const name = fc.constantFrom('ssn', 'a', 'b', 'c')
+  const step = fc.tuple(fc.constantFrom('add', 'drop', 'rename'), name, name)
+  fc.assert(
+    fc.property(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 6 }), (migrations) => {
+      const review = reviewer()
+      let columns = ['a', 'ssn'].map((name, number) => ({ name, number }))
+      const secrets = new Set<number>()
+      let count = columns.length
+      for (const steps of [[], ...migrations]) {
+        for (const [action, name, to] of steps) {
+          const has = (wanted: string) => columns.some((it) => it.name === wanted)
+          if (action === 'add' && !has(name)) columns = [...columns, { name, number: count++ }]
+          if (action === 'drop') columns = columns.filter((it) => it.name !== name)
+          if (action === 'rename' && !has(to))
+            columns = columns.map((it) => (it.name === name ? { ...it, name: to } : it))
+        }
+        for (const { name, number } of columns) if (name === 'ssn') secrets.add(number)
+        const problem = review('s.users.ssn', { tableId: 1, columns })
+        if (columns.some(({ name, number }) => name !== 'ssn' && secrets.has(number)))
+          expect(problem).toBeDefined()
+        if (!migrations.flat(2).includes('ssn')) expect(problem).toBeUndefined()
+      }
+    }),
+    { numRuns: 500 },
+  )
+})
+
+it.each([
+  ['excluding the new name too', 's.users.ssn,s.users.tax'],
+  ['excluding only the new name', 's.users.tax'],
+  ['ending the exclusion', 's.other.ssn'],
+])('a rename is settled for good by %s', (_, list) => {
+  const review = reviewer()
+  review('s.users.ssn', 'id ssn')
+  expect(review('s.users.ssn', 'id tax')).toBe('tax')
+  expect(review('s.users.ssn', 'id tax')).toBe('tax')
+  expect(review(list, 'id tax')).toBeUndefined()
+  expect(review(list, 'id tax note')).toBeUndefined()
+})
+
+it('a column that follows the drop of a hidden one is suspect, however much later', () => {
+  const review = reviewer()
+  review('.*\\.ssn', 'id ssn')
+  expect(review('.*\\.ssn', 'id')).toBeUndefined()
+  expect(review('.*\\.ssn', 'id tax')).toBe('tax')
+})
+
+it('a rename between excluded names needs no decision', () => {
+  const review = reviewer()
+  for (const columns of ['id ssn', 'id tax', 'id tax note'])
+    expect(review('s.users.(ssn|tax)', columns)).toBeUndefined()
+})
+
+it.each([
+  ['id nid', 'nid'],
+  ['id gone', 'gone'],
+  ['id planned', undefined],
+])(
+  'under an include list, the hidden column of "id ssn" may be in "%s": %s',
+  (columns, expected) => {
+    const [review, key] = [reviewer(), 'column.include.list']
+    const list = 's.users.(id|gone|planned),s.users.n.*'
+    for (const earlier of ['id gone ssn', 'id ssn']) review(list, earlier, key)
+    expect(review(list, columns, key)).toBe(expected)
+    expect(review(`${list},s.users.ssn`, columns, key)).toBeUndefined()
+  },
+)
+
+it.each([
+  ['prod.users.ssn', 'ssn'],
+  ['db.s.users.ssn', 'ssn'],
+  ['s.user.ssn', 'ssn'],
+  ['s\\.usres\\.(ssn|dob)', 'ssn'],
+  ['users\\.ss.*', 'ssn'],
+  ['(users|people)\\.ssn', 'ssn'],
+  ['ssn|dob', 'ssn'],
+  ['s.users.snn', expect.stringContaining('has no such column')],
+  ['s.users.(dob)', undefined],
+  ['s.users2.ssn', undefined],
+  ['s.later.ssn', undefined],
+  ['audit\\..*', undefined],
+  ['.*\\.password', undefined],
+])('the unmatched exclusion %s blames %s', (pattern, expected) => {
+  expect(reviewer([pattern])(pattern, 'id ssn')).toEqual(expected)
+})
+
+it.each(['ssn', 'users.ssn', 's.t.c,users\\.ssn'])('rejects the exclusion %s', (list) => {
+  expect(() => requireQualified(list, 'schema')).toThrow('expected SCHEMA.TABLE.COLUMN')
+})

@@ -1,0 +1,98 @@
+/** Migrations and configs that would publish a column which `column.exclude.list` hides. */
+import { expect, it } from 'vitest'
+import type { Harness } from './table-states.test.ts'
+
+const secret = '078-05-1120'
+
+/** By table, a migration after which `v` or the table `moved_to` has the values of `ssn`. */
+const leaks = {
+  renamed: 'ALTER TABLE renamed RENAME COLUMN ssn TO v',
+  copied:
+    'ALTER TABLE copied ADD v text; UPDATE copied SET v = ssn; ALTER TABLE copied DROP COLUMN ssn',
+  reused: 'ALTER TABLE reused RENAME COLUMN ssn TO v; ALTER TABLE reused ADD ssn text',
+  swapped: `ALTER TABLE swapped RENAME COLUMN ssn TO v; ALTER TABLE swapped RENAME COLUMN n TO ssn;
+    ALTER TABLE swapped RENAME COLUMN v TO n`,
+  moved: 'ALTER TABLE moved RENAME TO moved_to',
+}
+const harmless = {
+  grown: 'ALTER TABLE grown ADD v text; ALTER TABLE grown RENAME COLUMN n TO m',
+  shrunk: 'ALTER TABLE shrunk DROP COLUMN ssn',
+}
+
+export function hidingScenarios({
+  cluster,
+  startSource,
+  expectSetAside,
+  setAsideIn,
+  until,
+}: Harness) {
+  const textOf = async (topic: string) =>
+    (await cluster().records(topic)).map(({ key, value }) => `${key} ${value}`).join()
+  const create = (table: string) => `CREATE TABLE ${table} (id int PRIMARY KEY, n text, ssn text);
+    INSERT INTO ${table} VALUES (1, 'n', '${secret}');`
+
+  it.each([
+    ['Postgres', 'runs'],
+    ['Postgres', 'is stopped'],
+    ['MySql', 'is stopped'],
+  ] as const)(
+    'a hidden column stays hidden through migrations while a %s source %s',
+    async (kind, state) => {
+      const migrations = { ...leaks, ...harmless }
+      const tables = Object.keys(migrations)
+      const namespace = kind === 'MySql' ? '$db' : 'public'
+      const exclusions = tables.map((table) => `${namespace}.${table}.ssn`)
+      await using copy = await startSource(kind, tables.map(create).join(''), {
+        'column.exclude.list': [...exclusions, `${namespace}.later.n`].join(),
+      })
+      const { source, topicOf } = copy
+      const call = (line: string, body?: unknown) =>
+        cluster().call(line.replace('$', `/connectors/${source.name}`), body)
+      await until(async () => {
+        const [task] = await cluster().tasks(source.name)
+        expect(task?.tables?.map((it) => it.state)).toEqual(tables.map(() => 'FOLLOWING'))
+      })
+      if (state === 'is stopped') {
+        await call('PUT $/stop')
+        await until(async () => expect(await cluster().tasks(source.name)).toEqual([]))
+      }
+      const all = tables.map((table) => (table === 'moved' ? 'moved_to' : table))
+      const updates = all.map((table) => `UPDATE ${table} SET id = 2`)
+      await source.sql([...Object.values(migrations), ...updates].join(';'))
+      await call('PUT $/resume')
+      await expectSetAside(source.name, 'copied', 'moved_to', 'renamed', 'reused', 'swapped')
+      expect((await setAsideIn(source.name))['renamed']).toMatchObject({ column: 'v' })
+
+      const added = ['renamed.v', 'copied.v', 'reused.v', 'swapped.n', 'moved_to.ssn']
+      const list = [...exclusions, ...added.map((it) => `${namespace}.${it}`)].join()
+      await call('PATCH $/config', { 'column.exclude.list': list.replaceAll('$db', source.name) })
+      await expectSetAside(source.name)
+      for (const table of all) {
+        await until(async () => expect(await textOf(topicOf(table))).toContain('"id":2'))
+        expect(await textOf(topicOf(table)), table).not.toContain(secret)
+      }
+    },
+  )
+
+  it('an exclusion without effect stops the tables that it may mean', async () => {
+    const tables = ['other', 'people', 'typo', 'users', 'keyed', 'schemaless']
+    await using copy = await startSource(
+      'Postgres',
+      `${tables.map(create).join('')}
+      CREATE TABLE parted (id int PRIMARY KEY, ssn text) PARTITION BY LIST (id);
+      CREATE TABLE part PARTITION OF parted DEFAULT; INSERT INTO parted VALUES (1, '${secret}')`,
+      {
+        'column.exclude.list': [
+          'prod.people.ssn,public.typo.snn,public.user.ssn,public.keyed.id,schemaless\\.(ssn|dob)',
+          'PUBLIC.PARTED.SSN,public.later.ssn,public.other.(dob),.*\\.password',
+        ].join(),
+      },
+    )
+    const { source, topicOf } = copy
+    await expectSetAside(source.name, 'keyed', 'people', 'schemaless', 'typo', 'users')
+    await cluster().waitForValues(topicOf('other'), 1)
+    await cluster().waitForValues(topicOf('part'), 1)
+    expect(await textOf(topicOf('part'))).not.toContain(secret)
+    for (const table of tables.slice(1)) expect(await textOf(topicOf(table))).toBe('')
+  })
+}
