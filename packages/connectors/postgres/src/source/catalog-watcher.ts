@@ -204,7 +204,11 @@ export class CatalogWatcher {
     // lacks. A publication FOR ALL TABLES has no catalog row that shows when a table joined it, so
     // the only sign is that the table's problem has disappeared.
     for (const name of this.#unpublished.keys()) {
-      if (readings.has(name) && !publication.problems.has(name)) this.#arrived.add(name)
+      if (!readings.has(name) || publication.problems.has(name)) continue
+      // A table that stayed in the log has lacked some kinds of changes, perhaps its deletes.
+      if (versions.factsOf(name) && !versions.isOutbox(name))
+        versions.update(name, { rows: 'replaced' })
+      else this.#arrived.add(name)
     }
     this.#reportUnpublished(publication.problems)
     const tables = new Map<string, Reading | undefined>()

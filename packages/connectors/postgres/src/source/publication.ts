@@ -10,6 +10,7 @@ import { activeGuardQuery, installGuard, withoutIdentityQuery } from './replica-
 import type { SourceContext } from './source-config.ts'
 import { readIdentities, setIdentities } from './table-identities.ts'
 import {
+  capturedTables,
   type ListedTable,
   listTables,
   qualifiedName,
@@ -68,15 +69,11 @@ export async function preparePublication(context: SourceContext, client: pg.Clie
     )
   }
   const publication = await readPublication(context, client)
-  const { settings, isMarked, isViaRoot } = publication
+  const { isMarked, isViaRoot } = publication
   if (config['publish.via.partition.root'] && !isViaRoot) {
     throw new ConnectError(`Publication ${name} has publish_via_partition_root = false`, {
       hint: 'Remove publish.via.partition.root, or alter the publication.',
     })
-  }
-  const omitted = ['insert', 'update', 'delete'].filter((action) => !settings?.[`pub${action}`])
-  if (omitted.length > 0) {
-    logger.warn('operations-not-published', { publication: name, operations: omitted.join() })
   }
   const names = tables.flatMap((it) => [it, ...it.ancestors]).map(qualifiedName)
   const key = 'replica.identity.autoset.values'
@@ -151,16 +148,49 @@ export async function updatePublication(
     if (problems.has(target) && !publication.withoutIdentity.has(table.oid)) continue
     problems.set(target, problemOf(name, table, isPlanned, publication))
   }
+  for (const table of capturedTables(config, tables)) {
+    const target = qualifiedName(filter(table, table.ancestors) ?? table)
+    const problem = omittedOperations(context, publication, target)
+    if (problem !== undefined && !problems.has(target)) problems.set(target, problem)
+  }
   return { tables, problems, isComplete }
+}
+
+const operations = { insert: 'c', update: 'u', delete: 'd' } as const
+
+/** Undefined if the publication has every kind of change that the config asks for. */
+function omittedOperations(
+  context: SourceContext,
+  { settings }: Publication,
+  table: string,
+): TableProblem | undefined {
+  const { 'publication.name': name, 'skipped.operations': skipped } = context.config
+  const omitted = Object.entries(operations).filter(
+    ([action, op]) =>
+      settings?.[`pub${action}`] === false &&
+      !skipped.includes(op) &&
+      (op === 'c' || !isOutbox(context, table)),
+  )
+  if (omitted.length === 0) return undefined
+  return {
+    reason: `Publication ${name} omits every ${omitted.map(([action]) => action).join(' and ')} of ${table}`,
+    remedy: `To accept that, add ${omitted.map(([, op]) => op)} to skipped.operations. Or, while the task runs: ALTER PUBLICATION "${name}" SET (publish = 'insert, update, delete, truncate')`,
+  }
 }
 
 function problemOf(
   name: string,
   table: ListedTable,
   isPlanned: boolean,
-  { withoutIdentity, alterable }: Publication,
+  { withoutIdentity, alterable, settings }: Publication,
 ): TableProblem {
   const subject = `Table ${qualifiedName(table)} is not in publication ${name}`
+  if (settings?.['puballtables']) {
+    return {
+      reason: `${subject}, which has it as an exception`,
+      remedy: "Remove it from the publication's EXCEPT clause, or add it to table.exclude.list.",
+    }
+  }
   if (!isPlanned) {
     const culprit = withoutIdentity.has(table.oid) ? 'it' : 'another partition'
     return {

@@ -81,6 +81,7 @@ const digestQuery = `
     (SELECT sum(xmin::text::bigint) FROM pg_auth_members),
     (SELECT sum(xmin::text::bigint) FROM pg_event_trigger),
     (SELECT sum(xmin::text::bigint) FROM pg_publication),
+    (SELECT sum(objid::bigint) FROM pg_depend WHERE refclassid = 'pg_publication'::regclass),
     (SELECT sum(xmin::text::bigint) FROM pg_publication_rel)) AS digest`
 
 /** Whether a row of `pg_publication_rel` publishes rows of the table `c`. */

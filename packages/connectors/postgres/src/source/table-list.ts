@@ -80,6 +80,15 @@ const publishedQuery = `
       WHERE relid::oid <> c.oid AND relid::oid IN (SELECT oid FROM named)) THEN NOT pubviaroot
     ELSE c.oid IN (SELECT oid FROM named) END`
 
+/**
+ * Whether to ask the server's view. Before PostgreSQL 16, that locks no table. A publication of all
+ * tables that also names some has exceptions (PostgreSQL 19), whose rules are left to the server.
+ */
+const needsViewQuery = `
+  SELECT current_setting('server_version_num')::int < 160000 OR EXISTS (
+    SELECT FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid
+    WHERE pubname = $1 AND puballtables) AS "needsView"`
+
 const tablesQuery = (publishedTables: string) => `
   WITH publication AS MATERIALIZED (${publishedTables})
   SELECT c.oid, nspname AS schema, relname AS name, relkind = 'p' AS "isPartitioned",
@@ -98,9 +107,9 @@ export function quoteTable({ schema, name }: TableName): string {
 export const qualifiedName = ({ schema, name }: TableName) => `${schema}.${name}`
 
 export async function listTables(config: SourceConfig, client: pg.Client): Promise<ListedTable[]> {
-  const [{ server_version_num: version }] = (await client.query('SHOW server_version_num')).rows
-  const query = tablesQuery(Number(version) < 160_000 ? publishedView : publishedQuery)
-  return (await client.query(query, [config['publication.name']])).rows
+  const name = config['publication.name']
+  const [{ needsView }] = (await client.query(needsViewQuery, [name])).rows
+  return (await client.query(tablesQuery(needsView ? publishedView : publishedQuery), [name])).rows
 }
 
 export type TableFilter = (
