@@ -4,7 +4,7 @@
  * version. See docs/internals/TABLE-STATES.md.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { RawConfig, TableProblem } from '@naru/connect-api'
+import type { RawConfig, TableStatus } from '@naru/connect-api'
 import type { Planner, SourcePlan } from '../config/planner.ts'
 import { configRecords, type StoredConnector } from '../storage/config-state.ts'
 import type { ConfigStore } from '../storage/config-store.ts'
@@ -87,26 +87,26 @@ export class TableOrigins implements Origins {
       stored.name,
       settings['offsets.storage.topic'],
     )
-    const [listed, waits] = [this.#listedTables(stored), this.#waitsOf(stored)]
+    const [listed, problems] = [this.#listedTables(stored), this.#problemsOf(stored)]
     return (connector.tablesIn?.(offsets.list(), config) ?? []).map((state) => ({
       ...state,
       topic: source.routeTopic(state.topic),
       connector: stored.name,
       isUnlisted: listed?.has(state.table) === false,
-      wait: waits.get(state.table),
+      problem: problems.get(state.table),
     }))
   }
 
-  #waitsOf({ name, version }: StoredConnector): Map<string, TableProblem> {
-    const waits = new Map<string, TableProblem>()
+  #problemsOf({ name, version }: StoredConnector): Map<string, TableStatus> {
+    const problems = new Map<string, TableStatus>()
     for (const status of this.#dependencies.statuses.tasks(name).values()) {
       const tables = status.version === version ? (status.tables ?? []) : []
       for (const { table, state, reason, remedy = '' } of tables) {
-        if (state === 'WAITING')
-          waits.set(table, { reason: `In source ${name}: ${reason}`, remedy })
+        if (state === 'WAITING' || state === 'SET_ASIDE')
+          problems.set(table, { state, reason: `In source ${name}: ${reason}`, remedy })
       }
     }
-    return waits
+    return problems
   }
 
   /** Undefined unless the source has one task, whose status names all of its tables. */

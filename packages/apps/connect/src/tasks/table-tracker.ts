@@ -422,7 +422,9 @@ export class TableTracker {
       statuses.set(table, { ...worstOf(old, status), lag: sum })
     }
     const pending = this.#control.pendingTopics()
-    const byTopic = Map.groupBy(tables.filter(isLive), ({ topic }) => topic)
+    // A table that PostgreSQL no longer publishes counts as dropped, but is still listed.
+    const listed = tables.filter((it) => isLive(it) || it.problem !== undefined)
+    const byTopic = Map.groupBy(listed, ({ topic }) => topic)
     for (const { partition, state, lag } of this.#assigned.values()) {
       const [stop, origins = []] = [stopOf(state), byTopic.get(partition.topic)]
       const origin = stop?.ahead.originAmong(tables, partition.topic)
@@ -430,13 +432,18 @@ export class TableTracker {
       const error = pending.get(partition.topic)
       const own = statusOf(state, this.#run.clock.monotonic())
       const status = error ? worstOf(own, statusAfter(error)) : own
-      for (const { table, wait } of origins)
-        add(table, wait ? worstOf(status, { state: 'WAITING', ...wait }) : status, lag)
+      for (const { table, problem = status } of origins) add(table, worstOf(status, problem), lag)
       if (stop !== undefined && origins.length === 0) {
         add(stop.ahead.failure?.table ?? origin?.table ?? partition.topic, status, lag)
       } else if (error && !tables.some(({ topic }) => topic === partition.topic)) {
         add(partition.topic, status, lag)
       }
+    }
+    // A table that was set aside before its first record has no topic. The first task reports it.
+    const { spec, plan } = this.#run
+    for (const { table, topic, problem } of spec.id === 0 ? listed : []) {
+      if (problem?.state === 'SET_ASIDE' && !statuses.has(table) && isSubscribed(plan, topic))
+        add(table, problem, undefined)
     }
     for (const table of new Set([...this.#reported.keys(), ...statuses.keys()])) {
       this.#run.context.reportTable(table, statuses.get(table))

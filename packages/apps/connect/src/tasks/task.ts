@@ -6,7 +6,7 @@ import type {
   RawConfig,
   ResendRequest,
   SourceTableState,
-  TableProblem,
+  TableStatus,
   TaskContext,
 } from '@naru/connect-api'
 import type { ConnectorPlan, Planner } from '../config/planner.ts'
@@ -33,8 +33,8 @@ export interface Origin extends SourceTableState {
   readonly connector: string
   /** Whether the source runs without the table, as after a change of its filters. */
   readonly isUnlisted: boolean
-  /** Set while the source shows the table as waiting. */
-  readonly wait?: TableProblem | undefined
+  /** Set while the source shows the table as waiting or set aside. */
+  readonly problem?: TableStatus | undefined
 }
 
 /**
