@@ -87,3 +87,41 @@ it('MongoEventRouter routes an inserted document, with its payload as text or a 
   expect(route({ 'collection.expand.json.payload': 'true' })?.value.value).toEqual({ a: 1, b: 2 })
   expect(route({}, 'd')).toBeNull()
 })
+
+it('MongoEventRouter fails at a snapshot whose ids do not order the messages of a key', () => {
+  const type = 'io.debezium.connector.mongodb.transforms.outbox.MongoEventRouter'
+  const read = (messages: readonly [id: unknown, key: string][], check = 'true') => {
+    const config = {
+      transforms: 't',
+      'transforms.t.type': type,
+      'transforms.t.naru.snapshot.order.check': check,
+    }
+    const [step] = buildTransforms(config, 'source').steps
+    for (const [_id, aggregateid] of messages) {
+      const after = JSON.stringify({ _id, aggregatetype: 'order', aggregateid, payload: '' })
+      const value = { schema: null, value: { op: 'r', after, source: {}, ts_ms: 5 } }
+      expect(step?.apply({ topic: 'p.db.t', key: nullData, value })).not.toBeNull()
+    }
+  }
+  const oid = (...parts: [second: number, process: number, counter: number]) => ({
+    $oid: [8, 10, 6].map((width, at) => String(parts[at]).padStart(width, '0')).join(''),
+  })
+  read([
+    [1, 'a'],
+    [2, 'a'],
+  ])
+  read([
+    [oid(1, 1, 1), 'a'],
+    [oid(1, 1, 2), 'a'],
+    [oid(1, 2, 1), 'b'],
+    [oid(2, 2, 2), 'a'],
+  ])
+  expect(() =>
+    read([
+      [oid(1, 1, 1), 'a'],
+      [oid(1, 2, 1), 'a'],
+    ]),
+  ).toThrow('does not give their order')
+  expect(() => read([['uuid', 'a']])).toThrow('does not give their order')
+  read([['uuid', 'a']], 'false')
+})

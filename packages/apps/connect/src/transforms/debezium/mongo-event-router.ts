@@ -1,6 +1,11 @@
 /** The outbox pattern on a collection: `EventRouter`, for the document in an event. */
-import type { ConfigKeys, ConnectorKey } from '@naru/connect-api'
-import type { SchemaAndValue } from '@naru/data'
+import {
+  type ConfigKeys,
+  ConnectError,
+  type ConnectorKey,
+  type ConnectRecord,
+} from '@naru/connect-api'
+import { type SchemaAndValue, stringifyJson } from '@naru/data'
 import {
   type Bson,
   bsonField,
@@ -19,12 +24,24 @@ import { eventRouter } from './event-router.ts'
 
 const ownName = (name: string) => name.replace(/^table\./, 'collection.')
 
-const keys: ConfigKeys = Object.fromEntries(
+const orderKey = 'naru.snapshot.order.check'
+
+const routerKeys: ConfigKeys = Object.fromEntries(
   Object.entries(eventRouter.keys).map(([name, key]): [string, ConnectorKey] => [
     ownName(name),
     name === 'table.field.event.id' ? { ...key, default: '_id' } : key,
   ]),
 )
+
+const keys: ConfigKeys = {
+  ...routerKeys,
+  [orderKey]: {
+    type: 'boolean',
+    default: 'true',
+    documentation:
+      'Whether to fail at a snapshot whose order of `_id` may not be that of its messages.',
+  },
+}
 
 export const mongoEventRouter = transformation(
   'io.debezium.connector.mongodb.transforms.outbox.MongoEventRouter',
@@ -63,9 +80,43 @@ export const mongoEventRouter = transformation(
       )
       return { schema: reuse(schema), value }
     }
-    return (record) =>
-      route(isEnvelope(record.value) ? { ...record, value: withRow(record.value) } : record)
+    const checkOrder = orderCheck()
+    return (record) => {
+      const event = record.value
+      if (!isEnvelope(event)) return route(record)
+      const message = route({ ...record, value: withRow(event) })
+      if (message !== null && own[orderKey] && valueAt(event.value, ['op']) === 'r')
+        checkOrder(record.topic, bsonField(documentAt(event, 'after'), '_id'), message)
+      return message
+    }
   },
 )
+
+/**
+ * A snapshot reads a collection in the order of `_id`. A number follows the inserts. An ObjectId
+ * consists of a second, a process and a counter, so it does not order two processes in one second.
+ */
+function orderCheck(): (outbox: string, id: Bson | undefined, message: ConnectRecord) => void {
+  let second = ''
+  /** By topic and key, the process that wrote a message in that second. */
+  const writers = new Map<string, string>()
+  const isOrdered = (id: Bson | undefined, { topic, key }: ConnectRecord) => {
+    if (isBson('int32', id) || isBson('int64', id) || isBson('double', id)) return true
+    if (!isBson('objectId', id)) return false
+    if (!id.value.startsWith(second)) writers.clear()
+    second = id.value.slice(0, 8)
+    const writer = id.value.slice(8, 18)
+    return writers.getOrInsert(`${topic} ${stringifyJson(key.value)}`, writer) === writer
+  }
+  return (outbox, id, message) => {
+    if (isOrdered(id, message)) return
+    throw new ConnectError(
+      `The outbox of ${outbox} has messages whose _id does not give their order`,
+      {
+        hint: `Set the transform's ${orderKey}=false to send the existing messages in the order of _id.`,
+      },
+    )
+  }
+}
 
 const layout = { ...debeziumLayout, comma: ', ' }
