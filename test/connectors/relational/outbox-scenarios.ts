@@ -19,7 +19,8 @@ const send = (table: string, ...ids: number[]) =>
 
 export function outboxScenarios({ cluster, startSource, until }: Harness) {
   async function start(kind: 'MySql' | 'Postgres', setUp: string, config = {}) {
-    const copy = await startSource(kind, setUp, { ...router, ...config })
+    const managed = kind === 'Postgres' && { 'publication.autocreate.mode': '' }
+    const copy = await startSource(kind, setUp, { ...router, ...managed, ...config })
     const { name } = copy.source
     const received = async (table: string) =>
       (await cluster().records(`${name}.out.${table}`)).map(({ value }) =>

@@ -11,6 +11,7 @@ import { startPostgres } from '../servers/postgres.ts'
 import { hidingScenarios } from './hiding-scenarios.ts'
 import { outboxScenarios } from './outbox-scenarios.ts'
 import { type Config, createMySqlDatabase, createPostgresDatabase } from './test-database.ts'
+import { topicScenarios } from './topic-scenarios.ts'
 
 const resources = new AsyncDisposableStack()
 let postgres: Awaited<ReturnType<typeof startPostgres>>
@@ -101,6 +102,10 @@ const harness = { cluster: () => cluster, startSource, setAsideIn, expectSetAsid
 export type Harness = typeof harness
 hidingScenarios(harness)
 outboxScenarios(harness)
+topicScenarios(harness)
+
+/** Lets a test delete records, as retention would. */
+const expiring = { 'topic.creation.default.cleanup.policy': 'delete' }
 
 const fiftyRowsIn = (table: string) =>
   `CREATE TABLE ${table} (id int PRIMARY KEY); INSERT INTO ${table} SELECT generate_series(1, 50)`
@@ -507,6 +512,29 @@ it('an invalid event of an outbox fails the task, which sends it after a correct
   ])
 })
 
+it('a table whose changes the publication omits is set aside, in its sink too', async () => {
+  await using copy = await startSource(
+    'Postgres',
+    `${fiftyRowsIn('t')}; CREATE SCHEMA s; ${fiftyRowsIn('s.u')};
+    CREATE PUBLICATION own FOR TABLE t, TABLES IN SCHEMA s`,
+    { 'publication.name': 'own' },
+  )
+  const { source, target } = copy
+  await copy.startSink()
+  await copy.expectEqual('t')
+  await source.sql('ALTER PUBLICATION own DROP TABLES IN SCHEMA s')
+  await expectSetAside(target.name, 'u')
+  await source.sql("ALTER PUBLICATION own SET (publish = 'insert, update')")
+  await source.sql('DELETE FROM t WHERE id > 2')
+  await expectSetAside(target.name, 't', 'u')
+  expect((await setAsideIn(target.name))['t']?.reason).toBe(
+    `In source ${source.name}: Publication own omits every delete of public.t`,
+  )
+  await source.sql("ALTER PUBLICATION own SET (publish = 'insert, update, delete')")
+  await expectSetAside(target.name, 'u')
+  await copy.expectEqual('t')
+})
+
 it('consumers get the delete of a row whose old values cannot be sent', async () => {
   await using copy = await startSource(
     'Postgres',
@@ -606,7 +634,7 @@ it('a sink that cannot see the beginning of a table gets a reload', async () => 
   await using copy = await startSource(
     'Postgres',
     'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 50)',
-    { 'topic.creation.default.partitions': '4' },
+    { ...expiring, 'topic.creation.default.partitions': '4' },
   )
   const topic = copy.topicOf('t')
   await cluster.waitForValues(topic, 50)
@@ -625,6 +653,7 @@ it('a sink that cannot see the beginning of a table gets a reload', async () => 
 it('a copy that was dropped gets a reload, whether or not the sink was running', async () => {
   const tables = ['running', 'stopped', 'expired']
   await using copy = await startSource('Postgres', tables.map(fiftyRowsIn).join(';'), {
+    ...expiring,
     'topic.creation.default.partitions': '3',
   })
   const { source, target } = copy
@@ -789,7 +818,11 @@ it.each(['Postgres', 'MySql'] as const)(
 )
 
 it("a copy loses the rows that were deleted before a reset of its source's offsets", async () => {
-  await using copy = await startSource('Postgres', ['t', 'expired'].map(fiftyRowsIn).join(';'))
+  await using copy = await startSource(
+    'Postgres',
+    ['t', 'expired'].map(fiftyRowsIn).join(';'),
+    expiring,
+  )
   const { source } = copy
   const path = `/connectors/${source.name}`
   await copy.startSink()

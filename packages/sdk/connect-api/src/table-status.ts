@@ -66,6 +66,8 @@ export interface SourceTableState extends TableRevision {
   readonly canReload: boolean
   /** Whether the table is empty, and sends a record with its present columns only on request. */
   readonly isUndescribed?: boolean
+  /** Whether no two rows share a record key, so that compaction keeps each row's latest change. */
+  readonly isKeyedByRow?: boolean
 }
 
 /** A permanent failure of a sink, or a wait for a lock, that concerns only one table. */

@@ -87,3 +87,39 @@ export function parseTopicCreation(raw: RawConfig, isEnabled: boolean): TopicCre
   }
   return { problems, settingsOf: Object.keys(entries).length > 0 ? settingsOf : undefined }
 }
+
+const weekMs = 7 * 24 * 3_600_000
+/** Long enough for any reader. The value also marks the topics that `withCompaction` has shaped. */
+export const tombstoneRetentionMs = 100 * 365 * 24 * 3_600_000
+
+/**
+ * The settings of a topic that should keep the latest record of each key, besides the history that
+ * retention would keep. A user's own choice, in the connector or the brokers, takes precedence.
+ * @param broker The brokers' settings, as far as they are known.
+ */
+export function withCompaction(
+  configured: TopicSettings | undefined,
+  broker: ReadonlyMap<string, string | null>,
+): TopicSettings | undefined {
+  const { partitions = -1, replicas = -1, configs = {} } = configured ?? {}
+  const units = { ms: 1, minutes: 60_000, hours: 3_600_000 }
+  const [retentionMs = weekMs] = Object.entries(units).flatMap(([unit, ms]) => {
+    const text = broker.get(`log.retention.${unit}`)
+    return text ? Number(text) * ms : []
+  })
+  const isChosen =
+    Object.keys(configs).some((key) =>
+      /^(cleanup\.policy|(local\.)?retention\.|remote\.)/.test(key),
+    ) ||
+    broker.get('log.cleanup.policy')?.includes('compact') ||
+    retentionMs < 0 ||
+    (configured === undefined && broker.get('auto.create.topics.enable') === 'false')
+  if (isChosen) return configured
+  const maxLagMs = Number(configs['max.compaction.lag.ms'] ?? Infinity)
+  const compaction = {
+    'cleanup.policy': 'compact',
+    'min.compaction.lag.ms': String(Math.min(Math.max(weekMs, retentionMs), maxLagMs)),
+    'delete.retention.ms': String(tombstoneRetentionMs),
+  }
+  return { partitions, replicas, configs: { ...compaction, ...configs } }
+}

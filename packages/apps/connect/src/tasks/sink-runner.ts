@@ -294,6 +294,7 @@ class SinkRunner {
         headers,
       })),
     )
+    await this.#tables.stopAtOrphans(all)
     const maxRecords = plan.settings['consumer.override.max.poll.records']
     for (let start = 0; start < all.length && !signal.aborted; start += maxRecords) {
       this.#delivering = this.#tables.deliverable(all.slice(start, start + maxRecords))

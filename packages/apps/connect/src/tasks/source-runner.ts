@@ -11,10 +11,11 @@ import { outboxTest } from './outbox-topics.ts'
 import { RecordChecks } from './record-checks.ts'
 import { RecordPipeline } from './record-pipeline.ts'
 import { SourceMarks } from './source-marks.ts'
+import { SourceTopics } from './source-topics.ts'
 import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
 import { readLastRecords, topicReader } from './topic-reader.ts'
-import { createTopicIfAbsent, PartitionCheck } from './topics.ts'
+import { PartitionCheck } from './topics.ts'
 import { encodeWritable, isCompactedTopic, type TruncationContext } from './truncations.ts'
 import { settlesWithin } from './waiting.ts'
 
@@ -70,6 +71,7 @@ class SourceRunner {
   readonly #pipeline: RecordPipeline
   readonly #checks: RecordChecks
   readonly #partitions: PartitionCheck
+  readonly #topics: SourceTopics
   readonly #knownTopics = new Set<string>()
   /** Reset by each commit, so that the connector reads what it has committed. */
   #caughtUp: Promise<void> | undefined = Promise.resolve()
@@ -97,13 +99,19 @@ class SourceRunner {
     this.#partitions = new PartitionCheck(run.client.admin, producer)
     this.#errors = new ErrorHandler(run)
     this.#pipeline = new RecordPipeline(run, this.#errors)
+    this.#topics = new SourceTopics(run, producer, async () =>
+      (await this.#currentOffsets(run.signal)).list(),
+    )
     const encoder: TruncationContext = {
       encode: (records) => this.#pipeline.encode(records),
-      isCompacted: (topic) =>
-        isCompactedTopic(run.client, topic, plan.topicCreation.settingsOf?.(topic)),
+      isCompacted: async (topic) =>
+        isCompactedTopic(run.client, topic, await this.#topics.settingsOf(topic)),
       drop: (subject, reason) => this.#errors.drop(subject, reason),
     }
-    this.#checks = new RecordChecks(run, (records) => encodeWritable(records, encoder))
+    this.#checks = new RecordChecks(run, async (records) => {
+      await this.#topics.observe(records)
+      return encodeWritable(records, encoder)
+    })
     this.#commitDueMs = clock.monotonic() + commitIntervalMs(run)
   }
 
@@ -192,17 +200,17 @@ class SourceRunner {
   }
 
   async #send(records: readonly ProducerRecord[], batch: SourceBatch): Promise<void> {
-    const { host, spec, plan, client, signal } = this.#run
+    const { host, spec, signal } = this.#run
     const counts = new Map<string, number>()
     for (const { topic } of records) counts.set(topic, (counts.get(topic) ?? 0) + 1)
-    const { settingsOf } = plan.topicCreation
     const newTopics = [...counts.keys()].filter((topic) => !this.#knownTopics.has(topic))
     for (const topic of newTopics) {
-      if (settingsOf !== undefined) await createTopicIfAbsent(client, topic, settingsOf(topic))
+      await this.#topics.create(topic)
       await abortable(this.#marks.addTopic(topic), signal)
       this.#knownTopics.add(topic)
     }
     if (newTopics.length > 0) await this.#writer.commitMarks()
+    await abortable(this.#topics.admit(records), signal)
     await abortable(this.#partitions.check(records), signal)
     await this.#writer.write(records, batch)
     this.#hasSent ||= records.length > 0

@@ -29,6 +29,7 @@ import { SchemaRegistryError } from '@naru/serdes'
 import type { SinkPlan } from '../config/planner.ts'
 import { awaitsDescription, isSubscribed } from '../verify/routing.ts'
 import { messageOf } from './failures.ts'
+import { orphanError, PartialUpdates } from './partial-updates.ts'
 import { findPassedRecords } from './passed-records.ts'
 import { RecordPipeline, skippingInvalid } from './record-pipeline.ts'
 import { gapError, PartialCopyError, requiresAllRecords } from './sink-gaps.ts'
@@ -91,12 +92,14 @@ export class TableTracker {
   readonly #assigned = new Map<string, Assigned>()
   /** The partitions that have a stop. Usually there are none, which spares a lookup per record. */
   readonly #stopped = new Set<Assigned>()
+  readonly #partialUpdates: PartialUpdates
   #reported = new Map<string, TableStatus>()
   #pipeline: RecordPipeline | undefined
 
   constructor(run: TaskRun<SinkPlan>, control: SinkControl) {
     this.#run = run
     this.#control = control
+    this.#partialUpdates = new PartialUpdates(run, (record) => this.#decoder.salvage(record))
   }
 
   /** Whether the records of the partition must be discarded instead of delivered. */
@@ -107,6 +110,17 @@ export class TableTracker {
   /** Omits the records that were fetched before their partition was stopped. */
   deliverable(records: readonly ConsumedRecord[]): readonly ConsumedRecord[] {
     return this.#stopped.size === 0 ? records : records.filter((it) => !this.isStopped(it))
+  }
+
+  /** Stops each partition in which compaction may have removed records that a copy needs. */
+  async stopAtOrphans(records: readonly ConsumedRecord[]): Promise<void> {
+    if (!requiresAllRecords(this.#run.plan)) return
+    for await (const record of this.#partialUpdates.orphansIn(records)) {
+      if (this.isStopped(record)) continue
+      const error = orphanError(record)
+      if (this.#run.host.origins === undefined) throw error
+      this.#apply(record, { type: 'lost', offset: record.offset, error })
+    }
   }
 
   /** Omits the records of a `put` that the task has not stored because it set their table aside. */

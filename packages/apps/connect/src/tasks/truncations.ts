@@ -4,7 +4,7 @@
  */
 import { type Client, type CreateTopicOptions, NaruError, type ProducerRecord } from '@naru/client'
 import type { ConnectRecord } from '@naru/connect-api'
-import { isStruct } from '@naru/data'
+import { isStruct, type SchemaAndValue } from '@naru/data'
 
 export interface TruncationContext {
   encode(records: readonly ConnectRecord[]): Promise<ProducerRecord[]>
@@ -20,6 +20,12 @@ function isTruncation({ key, value: { schema, value } }: ConnectRecord): boolean
 /** The table's key with null in every field, which compaction cannot confuse with a row's key. */
 const keyHeader = '__naru.truncate.key'
 
+/** The key that a truncate event offers. Undefined for any other record. */
+export function truncationKeyOf({ headers }: ConnectRecord): SchemaAndValue | undefined {
+  const header = headers?.find(({ key }) => key === keyHeader)
+  return header && { schema: header.schema, value: header.value }
+}
+
 /** Encodes a batch. A truncate event for a compacted topic gets a key, or else is dropped. */
 export async function encodeWritable(
   records: readonly ConnectRecord[],
@@ -33,14 +39,16 @@ export async function encodeWritable(
       writable.push(...(await encode([original])))
       continue
     }
-    const spare = original.headers?.find(({ key }) => key === keyHeader)
-    const record = { ...original, headers: original.headers?.filter((it) => it !== spare) ?? [] }
+    const record = {
+      ...original,
+      headers: original.headers?.filter((it) => it.key !== keyHeader) ?? [],
+    }
     for (const encoded of await encode([record])) {
       if (hasKey(encoded) || !(await isCompacted(encoded.topic))) {
         writable.push(encoded)
         continue
       }
-      const key = spare && { schema: spare.schema, value: spare.value }
+      const key = truncationKeyOf(original)
       const [keyed] = key ? await encode([{ ...record, key }]) : []
       if (keyed !== undefined && hasKey(keyed)) writable.push(keyed)
       else drop(`a truncate event for topic ${encoded.topic}`, 'a compacted topic requires a key')

@@ -1,4 +1,9 @@
-import { abortable, type SourceTables, type TaskContext } from '@naru/connect-api'
+import {
+  abortable,
+  type SourceOffset,
+  type SourceTables,
+  type TaskContext,
+} from '@naru/connect-api'
 import { CapturedTables, LogCursor, readerContext } from '@naru/relational'
 import type { Session } from '../connection.ts'
 import { explainError } from '../errors.ts'
@@ -14,8 +19,11 @@ const estimateQuery = `
 /** The events with which every file starts. No offset is at their end. */
 const headerEvents = ['Format_desc', 'Previous_gtids', 'Gtid_list', 'Binlog_checkpoint']
 
-export async function openTables(task: TaskContext<typeof sourceKeys>): Promise<SourceTables> {
-  const context = readerContext(task)
+export async function openTables(
+  task: TaskContext<typeof sourceKeys>,
+  offsets: readonly SourceOffset[],
+): Promise<SourceTables> {
+  const context = readerContext(task, offsets)
   const explain = (error: unknown) => explainError(error, 'database.user and database.password')
   const cursor = new LogCursor({ file: '', pos: 0 })
   const opening = Promise.all([openChunkSession(context, cursor), openSession(context)])

@@ -49,9 +49,14 @@ export function selectKey<Column extends NamedColumn>(
   }
 }
 
+const overrides = new WeakMap<CaptureConfig, ReturnType<typeof parseKeyColumns>>()
+
 /** The patterns of the columns that `message.key.columns` selects for a qualified table, if any. */
 export function keyOverride(config: CaptureConfig, table: string): RegExp[] | undefined {
-  return parseKeyColumns(config['message.key.columns']).find((it) => it.table.test(table))?.columns
+  const entries = overrides.getOrInsertComputed(config, () =>
+    parseKeyColumns(config['message.key.columns']),
+  )
+  return entries.find((it) => it.table.test(table))?.columns
 }
 
 function keyNames(config: CaptureConfig, table: Definition): readonly string[] {

@@ -1,5 +1,6 @@
 import type { SourceOffset, SourceTableState } from '@naru/connect-api'
 import type { CaptureConfig } from './capture-config.ts'
+import { keyOverride } from './key-columns.ts'
 import { changeTopic } from './names.ts'
 import { omissionsIn } from './table-health.ts'
 import { baselineOf } from './table-revision.ts'
@@ -32,6 +33,7 @@ export function tablesIn(
       isAnnouncing: state.due?.rows === 'one',
       reloaded: state.reloaded,
       isDropped: state.isDropped === true,
+      isKeyedByRow: !keyOverride(config, table) && (!state.shape || state.shape.key !== undefined),
       canReload: canReload(config, state),
       isUndescribed: !log?.['snapshot'] && needsDescription(config, state),
     }

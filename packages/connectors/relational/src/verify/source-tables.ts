@@ -28,6 +28,7 @@ import { type ChangeEvent, changeEventOf } from '../capture/envelope.ts'
 import { nameFilter } from '../capture/filters.ts'
 import { adjustName, changeTopic } from '../capture/names.ts'
 import { overrideOf } from '../capture/select-overrides.ts'
+import { parseState } from '../capture/table-versions.ts'
 import type { ChunkSession, ChunkTable } from '../incremental/chunk-session.ts'
 import { compareKey } from '../incremental/read-chunk.ts'
 import type { ChunkKey } from '../incremental/snapshot-queue.ts'
@@ -119,7 +120,7 @@ export class CapturedTables<Raw> implements SourceTables {
     if (first === undefined) throw new RetriableError(`Table ${name} is no longer captured`)
     const { problem } = first.table.shape
     if (problem !== undefined) throw new ConnectError(problem.reason, { hint: problem.remedy })
-    const sample = sampleOf(first)
+    const sample = (await this.#routerOf(name))(sampleOf(first))
     const shape = shapeOf(sample)
     const omittedColumns = [...first.table.shape.omitted, ...(first.unlogged ?? [])]
     const changed = new Set<string>()
@@ -204,6 +205,7 @@ export class CapturedTables<Raw> implements SourceTables {
     const { key, table, source } = from
     const lookup = KeyLookup.of(from)
     const check = await this.#checkOf(from)
+    const route = await this.#routerOf(table.name)
     const sql = `${selectRows(from, conditionOf(from))}
       ORDER BY ${key.map(({ name }) => session.quote(name))} LIMIT ${rowsPerQuery}`
     let count = 0
@@ -216,7 +218,7 @@ export class CapturedTables<Raw> implements SourceTables {
         count += rows.length
         last = rows.at(-1) ?? last
         yield rows.map((row, at) => ({
-          record: records[at] as ConnectRecord,
+          record: route(records[at] as ConnectRecord),
           key: lookup?.keyOf(row),
         }))
       }
@@ -238,6 +240,16 @@ export class CapturedTables<Raw> implements SourceTables {
     })
     const changed = this.#changed.get(from.table.name) as Set<string>
     return findingChangedValues<Raw>(sampleOf(from), columns, changed)
+  }
+
+  /** Gives records the topic that the source has stored for their table, if there is one. */
+  async #routerOf(table: string): Promise<(record: ConnectRecord) => ConnectRecord> {
+    const offset = await this.#context.offset({
+      server: this.#context.config['topic.prefix'],
+      table,
+    })
+    const topic = offset && parseState(table, offset).topic
+    return (record) => (topic ? { ...record, topic } : record)
   }
 
   async #begin(part: string): Promise<ChunkTable<Raw>> {
