@@ -1,6 +1,6 @@
 /** Migrations and configs that would publish a column which `column.exclude.list` hides. */
 import { expect, it } from 'vitest'
-import type { Harness } from './table-states.test.ts'
+import type { Harness } from './copy-harness.ts'
 
 const secret = '078-05-1120'
 

@@ -1,6 +1,6 @@
 /** Outboxes whose messages are older than their place in the log. */
 import { expect, it } from 'vitest'
-import type { Harness } from './table-states.test.ts'
+import type { Harness } from './copy-harness.ts'
 
 const router = {
   transforms: 'route',

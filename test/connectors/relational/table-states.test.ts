@@ -99,7 +99,6 @@ async function startSource(kind: 'MySql' | 'Postgres', setUp: string, config: Co
 }
 
 const harness = { cluster: () => cluster, startSource, setAsideIn, expectSetAside, until }
-export type Harness = typeof harness
 hidingScenarios(harness)
 outboxScenarios(harness)
 topicScenarios(harness)

@@ -1,6 +1,6 @@
 /** The names and configs of the topics that a source creates. */
 import { expect, it } from 'vitest'
-import type { Harness } from './table-states.test.ts'
+import type { Harness } from './copy-harness.ts'
 
 export function topicScenarios({ cluster, startSource, until }: Harness) {
   async function configOf(name: string, key = 'cleanup.policy') {

@@ -3,7 +3,6 @@ export {
   type ChangeSource,
   captureChanges,
   type LogState,
-  type Snapshot,
 } from './capture/capture-changes.ts'
 export {
   type CaptureConfig,
@@ -48,7 +47,7 @@ export { isOutbox, outboxOrder } from './capture/outboxes.ts'
 export { type QueueContext, ReceiveQueue } from './capture/receive-queue.ts'
 export { isAbsent, isRepeat } from './capture/reread.ts'
 export { overrideOf, reportUnusedOverrides, widenRows } from './capture/select-overrides.ts'
-export type { SnapshotTable } from './capture/snapshot-events.ts'
+export type { Snapshot, SnapshotTable } from './capture/snapshot-events.ts'
 export { type LockHolder, LockMonitor } from './capture/snapshot-locks.ts'
 export { tablesIn } from './capture/stored-tables.ts'
 export {

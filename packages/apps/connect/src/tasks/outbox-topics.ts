@@ -7,7 +7,7 @@ const probes = [nullData, { schema: null, value: { op: 'd', source: {}, before: 
 
 /**
  * Implements `SourceTaskContext.isOutbox`. A predicate can limit a router to some topics, so this
- * tries what the transforms do with a deletion. A transform that rejects or drops it is passed over.
+ * tries what the transforms do with a deletion. One that rejects or drops it is passed over.
  */
 export function outboxTest(steps: readonly TransformStep[]): (topic: string) => boolean {
   const reachesRouter = (probe: ConnectRecord) => {

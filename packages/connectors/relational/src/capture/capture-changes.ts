@@ -23,23 +23,13 @@ import { reportingProgress } from './log-progress.ts'
 import { sendBacklogs } from './outbox-backlogs.ts'
 import { lateOutboxError, requireOrder } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
-import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
-import { interruptibleTables, type LockMonitor } from './snapshot-locks.ts'
+import { type Snapshot, type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
+import { interruptibleTables } from './snapshot-locks.ts'
 import { TableHealth } from './table-health.ts'
 import { isPermanent } from './table-revision.ts'
 import { inTopicOrder } from './table-topics.ts'
 import { allowsReload, parseState, TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
-
-/** The tables as of `position`: they contain every transaction before it. */
-export interface Snapshot<Raw> {
-  readonly position: SourcePosition
-  readonly tables: readonly SnapshotTable<Raw>[]
-  /** Records that describe the tables, and precede their rows. */
-  readonly schemaChanges?: readonly ConnectRecord[]
-  readonly monitor: Pick<LockMonitor, 'hasTerminated'>
-  release(): Promise<void>
-}
 
 export interface ChangeLog {
   /** Advances the cursor to the end of each batch. Yields empty batches while the log is idle. */

@@ -1,8 +1,7 @@
 import { abortable, type SourceBatch } from '@naru/connect-api'
-import type { ChangeSource } from './capture-changes.ts'
 import type { CaptureContext } from './capture-config.ts'
 import { lateOutboxError, lateOutboxKey, requireOrder } from './outboxes.ts'
-import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
+import { type Snapshot, type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables } from './snapshot-locks.ts'
 import type { TableVersions } from './table-versions.ts'
 
@@ -13,7 +12,7 @@ import type { TableVersions } from './table-versions.ts'
  */
 export async function* sendBacklogs<Raw>(
   context: CaptureContext,
-  source: Pick<ChangeSource<Raw>, 'snapshot'>,
+  source: { snapshot(): Promise<Snapshot<Raw>> },
   versions: TableVersions,
 ): AsyncGenerator<SourceBatch> {
   const { config, exactlyOnce, logger, signal } = context

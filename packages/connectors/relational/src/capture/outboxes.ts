@@ -3,9 +3,9 @@
  * whose inserts a transform turns into messages.
  *
  * A reload is no remedy for an outbox: it would follow later messages, and the application may have
- * deleted the rows. Rows that the log lacks are therefore sent by a snapshot, before the log is read
- * on. An outbox is *late* if it was written while the filters included it and the log did not. Only
- * the user can know whether it still has all of those messages.
+ * deleted the rows. Rows that the log lacks are therefore sent by a snapshot, before the log
+ * continues. An outbox is *late* if it was written while the filters included it and the log did
+ * not. Only the user can know whether it still has all of those messages.
  */
 import { ConnectError, RetriableError } from '@naru/connect-api'
 import { type CaptureContext, isSignalTable } from './capture-config.ts'
@@ -13,15 +13,6 @@ import type { CapturedTable, Row } from './captured-table.ts'
 import { changeTopic } from './names.ts'
 import { overrideOf } from './select-overrides.ts'
 import type { SnapshotTable } from './snapshot-events.ts'
-
-/**
- * The rows of an outbox that the log lacks.
- *
- * - `added`: it had them when it joined the filters.
- * - `late`: see above.
- * - `unwanted`: like `added`, but `snapshot.mode` omits them. Ends when the table is described.
- */
-export type Backlog = 'added' | 'late' | 'unwanted'
 
 type Context = Pick<CaptureContext, 'config' | 'isOutbox'>
 

@@ -1,4 +1,4 @@
-import type { ConnectRecord } from '@naru/connect-api'
+import type { ConnectRecord, SourcePosition } from '@naru/connect-api'
 import type { CapturedTable, Row } from './captured-table.ts'
 import type { EventSource } from './envelope.ts'
 
@@ -11,6 +11,16 @@ export interface SnapshotTable<Raw> {
   readonly isSorted?: boolean
   /** After an error that concerns only this table, the other tables must remain readable. */
   rows(): AsyncIterable<readonly Row<Raw>[]>
+}
+
+/** The tables as of `position`: they contain every transaction before it. */
+export interface Snapshot<Raw> {
+  readonly position: SourcePosition
+  readonly tables: readonly SnapshotTable<Raw>[]
+  /** Records that describe the tables, and precede their rows. */
+  readonly schemaChanges?: readonly ConnectRecord[]
+  readonly monitor: { readonly hasTerminated: boolean }
+  release(): Promise<void>
 }
 
 /** The events of a small batch become garbage before they are promoted to the old generation. */

@@ -25,7 +25,6 @@ import { assert } from '@naru/base'
 import type { TableProblem } from '@naru/connect-api'
 import type { Progress } from '../incremental/snapshot-queue.ts'
 import type { Hiding, Layout } from './hidden-columns.ts'
-import type { Backlog } from './outboxes.ts'
 import type { Reread } from './reread.ts'
 import { noVersions, type Versions } from './table-version.ts'
 
@@ -72,6 +71,15 @@ export interface Due {
   readonly newParts?: readonly string[]
   readonly progress?: Progress | undefined
 }
+
+/**
+ * The rows of an outbox that the log lacks (outboxes.ts).
+ *
+ * - `added`: it had them when it joined the filters.
+ * - `late`: it got them after that.
+ * - `unwanted`: like `added`, but `snapshot.mode` omits them. Ends when the table is described.
+ */
+export type Backlog = 'added' | 'late' | 'unwanted'
 
 export interface TableState extends Versions {
   readonly table: string

@@ -16,11 +16,12 @@ import { type CaptureConfig, type CaptureContext, takesSnapshots } from './captu
 import type { CapturedTable } from './captured-table.ts'
 import { ColumnGuard, type Renaming } from './column-guard.ts'
 import { changeTopic } from './names.ts'
-import { type Backlog, isOutbox, lateOutboxKey } from './outboxes.ts'
+import { isOutbox, lateOutboxKey } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
 import { revisionOf } from './table-revision.ts'
 import {
   afterLoad,
+  type Backlog,
   compareShapes,
   type Due,
   nextState,
