@@ -103,7 +103,7 @@ hidingScenarios(harness)
 outboxScenarios(harness)
 topicScenarios(harness)
 
-/** Lets a test delete records, as retention would. */
+/** Lets a test delete records, as retention would, or write some without a key. */
 const expiring = { 'topic.creation.default.cleanup.policy': 'delete' }
 
 const fiftyRowsIn = (table: string) =>
@@ -200,6 +200,7 @@ it('a record that a converter or a transform rejects sets only its table aside',
     'Postgres',
     `${fiftyRowsIn('good')}; ${fiftyRowsIn('garbled')};
     CREATE TABLE counts (id int PRIMARY KEY, n text); INSERT INTO counts VALUES (1, '1'), (2, 'two')`,
+    expiring,
   )
   const { source, target } = copy
   await cluster.waitForValues(copy.topicOf('garbled'), 50)
