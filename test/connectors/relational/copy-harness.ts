@@ -3,6 +3,7 @@ import type { Config, TestDatabase } from './test-database.ts'
 
 interface Copy extends AsyncDisposable {
   readonly source: TestDatabase
+  readonly target: TestDatabase
   topicOf(this: void, table: string): string
   startSink(overrides?: Config): Promise<void>
   expectEqual(table: string): Promise<void>

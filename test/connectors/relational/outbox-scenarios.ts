@@ -108,4 +108,23 @@ export function outboxScenarios({ cluster, startSource, until }: Harness) {
     await sql(send('emptiedbox', 2))
     await relay.expectMessages('emptiedbox', 2)
   })
+
+  it('an invalid event of an outbox fails the task, which sends it after a correction', async () => {
+    await using copy = await startSource(
+      'Postgres',
+      `CREATE TABLE outbox (id text PRIMARY KEY, aggregatetype text, aggregateid text, payload text);
+    INSERT INTO outbox VALUES ('1', 'order', 'order', 'first')`,
+      { transforms: 'route', 'transforms.route.type': 'io.debezium.transforms.outbox.EventRouter' },
+    )
+    const { source } = copy
+    await cluster().waitForValues('outbox.event.order', 1)
+    await source.sql("INSERT INTO outbox VALUES ('2', NULL, 'late', 'second'); DELETE FROM outbox")
+    await cluster().waitForState(source.name, 'FAILED')
+    await cluster().call(`PATCH /connectors/${source.name}/config`, {
+      'transforms.route.route.by.field': 'aggregateid',
+    })
+    expect(await cluster().waitForValues('outbox.event.late', 1)).toEqual([
+      expect.stringContaining('second'),
+    ])
+  })
 }

@@ -9,6 +9,7 @@ import { startMariaDb } from '../servers/mariadb.ts'
 import { startMySql } from '../servers/mysql.ts'
 import { startPostgres } from '../servers/postgres.ts'
 import { hidingScenarios } from './hiding-scenarios.ts'
+import { omissionScenarios } from './omission-scenarios.ts'
 import { outboxScenarios } from './outbox-scenarios.ts'
 import { type Config, createMySqlDatabase, createPostgresDatabase } from './test-database.ts'
 import { topicScenarios } from './topic-scenarios.ts'
@@ -102,6 +103,7 @@ const harness = { cluster: () => cluster, startSource, setAsideIn, expectSetAsid
 hidingScenarios(harness)
 outboxScenarios(harness)
 topicScenarios(harness)
+omissionScenarios(harness)
 
 /** Lets a test delete records, as retention would, or write some without a key. */
 const expiring = { 'topic.creation.default.cleanup.policy': 'delete' }
@@ -491,48 +493,6 @@ it('a MariaDB source sets aside a system-versioned table and a sequence', async 
   await expectSetAside(source.name, 'ids', 'versioned')
   expect(await cluster.records(source.topic('versioned'))).toEqual([])
   await cluster.call(`DELETE /connectors/${source.name}`)
-})
-
-it('an invalid event of an outbox fails the task, which sends it after a correction', async () => {
-  await using copy = await startSource(
-    'Postgres',
-    `CREATE TABLE outbox (id text PRIMARY KEY, aggregatetype text, aggregateid text, payload text);
-    INSERT INTO outbox VALUES ('1', 'order', 'order', 'first')`,
-    { transforms: 'route', 'transforms.route.type': 'io.debezium.transforms.outbox.EventRouter' },
-  )
-  const { source } = copy
-  await cluster.waitForValues('outbox.event.order', 1)
-  await source.sql("INSERT INTO outbox VALUES ('2', NULL, 'late', 'second'); DELETE FROM outbox")
-  await cluster.waitForState(source.name, 'FAILED')
-  await cluster.call(`PATCH /connectors/${source.name}/config`, {
-    'transforms.route.route.by.field': 'aggregateid',
-  })
-  expect(await cluster.waitForValues('outbox.event.late', 1)).toEqual([
-    expect.stringContaining('second'),
-  ])
-})
-
-it('a table whose changes the publication omits is set aside, in its sink too', async () => {
-  await using copy = await startSource(
-    'Postgres',
-    `${fiftyRowsIn('t')}; CREATE SCHEMA s; ${fiftyRowsIn('s.u')};
-    CREATE PUBLICATION own FOR TABLE t, TABLES IN SCHEMA s`,
-    { 'publication.name': 'own' },
-  )
-  const { source, target } = copy
-  await copy.startSink()
-  await copy.expectEqual('t')
-  await source.sql('ALTER PUBLICATION own DROP TABLES IN SCHEMA s')
-  await expectSetAside(target.name, 'u')
-  await source.sql("ALTER PUBLICATION own SET (publish = 'insert, update')")
-  await source.sql('DELETE FROM t WHERE id > 2')
-  await expectSetAside(target.name, 't', 'u')
-  expect((await setAsideIn(target.name))['t']?.reason).toBe(
-    `In source ${source.name}: Publication own omits every delete of public.t`,
-  )
-  await source.sql("ALTER PUBLICATION own SET (publish = 'insert, update, delete')")
-  await expectSetAside(target.name, 'u')
-  await copy.expectEqual('t')
 })
 
 it('consumers get the delete of a row whose old values cannot be sent', async () => {

@@ -23,10 +23,10 @@ function reviewer(unmatched: readonly string[] = []) {
   }
 }
 
-it('no migration puts the values of a hidden column under a name that is published', () => {
+it('no migration puts the values of a hidden column under a name that is published', async () => {
   const name = fc.constantFrom('ssn', 'a', 'b', 'c')
   const step = fc.tuple(fc.constantFrom('add', 'drop', 'rename'), name, name)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 6 }), (migrations) => {
       const review = reviewer()
       let columns = ['a', 'ssn'].map((name, number) => ({ name, number }))
