@@ -63,8 +63,8 @@ export class BinlogHistory {
   }
 
   /**
-   * Passes a stream on, and ends it if the binlog is reset. The server does not: it waits at the end
-   * of the deleted file, and later goes on with the new file that has the next name.
+   * Passes a stream on, and ends it if the binlog is reset. The server does not: it waits at the
+   * end of the deleted file, and later goes on with the new file that has the next name.
    */
   async *watch(batches: AsyncIterable<BinlogEvent[]>, clock: Clock): AsyncGenerator<BinlogEvent[]> {
     let highest = await this.#end()

@@ -1,7 +1,7 @@
 /**
  * Reconstructs the row changes of foreign key actions, such as ON DELETE CASCADE. InnoDB does not
- * write those to the binlog, so consumers would keep the deleted child rows. From 9.6 on, MySQL logs
- * them, and nothing is done unless an event says otherwise.
+ * write those to the binlog, so consumers would keep the deleted child rows. From 9.6 on, MySQL
+ * logs them, and nothing is done unless an event says otherwise.
  *
  * When a parent row changes, its children are looked up in a read view (read-views.ts). If that is
  * impossible, the action is missed, and the affected tables are later reloaded (missed-actions.ts).
