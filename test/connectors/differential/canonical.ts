@@ -17,6 +17,7 @@ const scalars = {
   /** A date or a timestamp. */
   instant,
   time: (text: string) => (text.startsWith('@') ? text : `@${microsOf(text) ?? text}`),
+  interval,
   json: (text: string) => printJson(parseJson(text)),
 }
 
@@ -52,7 +53,24 @@ function microsOf(time: string): bigint | undefined {
     /^(-?)(\d+):(\d\d):(\d\d)(?:\.(\d{1,6}))?$/.exec(time) ?? []
   if (hours === undefined) return undefined
   const whole = (Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)
-  return BigInt(whole * 1e6 + Number(fraction.padEnd(6, '0'))) * (sign ? -1n : 1n)
+  return (BigInt(whole) * 1_000_000n + BigInt(fraction.padEnd(6, '0'))) * (sign ? -1n : 1n)
+}
+
+const postgresInterval = /^(?:(\S+) years? ?)?(?:(\S+) mons? ?)?(?:(\S+) days? ?)?\+?(\S+)?$/
+const isoInterval = /^P(-?\d+)Y(-?\d+)M(-?\d+)DT(-?\d+)H(-?\d+)M(-?)(\d+(?:\.\d+)?)S$/
+
+/** Months, days and microseconds, none of which converts into another. */
+function interval(text: string): string {
+  const iso = isoInterval.exec(text)
+  const [, years = 0, months = 0, days = 0, time = '0:00:00'] =
+    iso ?? (postgresInterval.exec(text) as RegExpExecArray)
+  const [minutes = '', sign, seconds = ''] = iso?.slice(5) ?? []
+  const micros = iso
+    ? (BigInt(time) * 60n + BigInt(minutes)) * 60_000_000n +
+      (microsOf(`${sign}0:00:${seconds.replace(/^\d(?!\d)/, '0$&')}`) as bigint)
+    : microsOf(time)
+  if (micros === undefined || text === '') return text
+  return `${BigInt(years) * 12n + BigInt(months)} months ${BigInt(days)} days ${micros} µs`
 }
 
 const microsPerDay = 86_400_000_000n

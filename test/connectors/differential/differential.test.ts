@@ -1,10 +1,12 @@
-import { beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { isExtended, roundCount, seed } from '../../support/run-length.ts'
 import { installPyIceberg } from '../lake.ts'
 import { installMongoDb } from '../servers/mongodb.ts'
 import { installMySql } from '../servers/mysql.ts'
+import { installPgBouncer } from '../servers/pgbouncer.ts'
 import { installPostgres } from '../servers/postgres.ts'
 import { installSeaweedFs } from '../servers/seaweedfs.ts'
+import { runIncidents, sourcesByKind } from './incidents/incidents.ts'
 import { describeFailure, runRound } from './round.ts'
 import { seedsPerRound } from './settings.ts'
 import { Servers, targetsBySource } from './subjects.ts'
@@ -12,6 +14,7 @@ import { Servers, targetsBySource } from './subjects.ts'
 const installers = [
   installMongoDb,
   installMySql,
+  installPgBouncer,
   installPostgres,
   installSeaweedFs,
   installPyIceberg,
@@ -22,16 +25,34 @@ beforeAll(() => Promise.all(installers.map((install) => install())))
 /** A short round can exceed the usual timeout on a busy machine. */
 vi.setConfig({ testTimeout: isExtended ? 1_800_000 : 600_000 })
 
-it(`copies and snapshots of generated tables equal their sources (seed ${seed})`, async () => {
-  const length = Math.min(roundCount({ short: 6, extended: seedsPerRound }), seedsPerRound)
+/** The features whose known faults docs/internals/TESTING.md lists. */
+const excluded = /endangered column under a transform|outbox added to the filter/
+
+function seedsOf(counts: { short: number; extended: number }): number[] {
+  const length = Math.min(roundCount(counts), seedsPerRound)
+  const first = seed - (seed % seedsPerRound)
+  return Array.from({ length }, (_, index) => first + ((seed + index) % seedsPerRound))
+}
+
+// The tests share the servers, and run at once because each mostly waits.
+const servers = new Servers()
+afterAll(() => servers[Symbol.asyncDispose]())
+
+it.concurrent(`hidden columns, outboxes and failovers end well or fail visibly (seed ${seed})`, async () => {
+  const options = { kinds: Object.keys(sourcesByKind), sources: ['postgres', 'mysql'], excluded }
+  const incidents = await runIncidents(servers, seedsOf({ short: 3, extended: 20 }), options)
+  const failed = incidents.filter(({ failure }) => failure !== undefined)
+  expect(failed.map((incident) => incident.describeFailure(true))).toEqual([])
+  expect(incidents.some(({ outcome }) => outcome === 'equal')).toBe(true)
+})
+
+it.concurrent(`copies and snapshots of generated tables equal their sources (seed ${seed})`, async () => {
   await using resources = new AsyncDisposableStack()
-  const servers = resources.use(new Servers())
   const starting = Object.keys(targetsBySource).map(async (source) =>
     resources.use(await servers.createSubject(source, seed)),
   )
   await Promise.allSettled(starting)
-  const first = seed - (seed % seedsPerRound)
-  const seeds = Array.from({ length }, (_, index) => first + ((seed + index) % seedsPerRound))
+  const seeds = seedsOf({ short: 6, extended: seedsPerRound })
   const limits = { plants: 1, repairs: 1 }
   const copies = await runRound(await Promise.all(starting), seeds, { limits })
   const failed = copies.filter(({ failures }) => failures.length > 0)

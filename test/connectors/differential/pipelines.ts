@@ -259,6 +259,7 @@ export class Pipelines {
   ): Promise<void> {
     const pending = this.#of(type)
     const check = async () => {
+      for (const subject of this.#subjects) await subject.checkNeighbors?.()
       await this.#removeFailedCases()
       while (pending[0] !== undefined && (await isDone(pending[0]))) pending.shift()
       if (pending.length === 0) return true

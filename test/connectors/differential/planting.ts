@@ -13,7 +13,11 @@ function neighborsOf(text: string | null): (string | null)[] {
   )
   const opposite = { t: 'f', f: 't', true: 'false', false: 'true' }[text] ?? text
   const end = text.startsWith('\\x') ? '00' : /^@?[\d.:+ -]+$/.test(text) ? '' : ' '
-  return [lastDigit, lastDigit, otherCase, opposite, text + end].filter((it) => it !== text)
+  // PostgreSQL's own `=` takes these intervals for equal.
+  const inDays = text.replace(/^(-?\d+) mons?$/, (_, months) => `${months * 30} days`)
+  const inHours = text.replace(/^(-?\d+) days?$/, (_, days) => `${days * 24} hours`)
+  const all = [lastDigit, lastDigit, otherCase, opposite, text + end, inDays, inHours]
+  return all.filter((it) => it !== text)
 }
 
 function editsOf({ rows, columns, key }: StoredTable, choices: Choices): Edit[] {

@@ -15,7 +15,8 @@ const kinds: readonly (readonly [RegExp, Kind])[] = [
   [/^(date|timestamp.*)$/, 'instant'],
   [/^time(\(3\))?$/, 'time'],
   [/^jsonb?$/, 'json'],
-  [/^(?!bit|timetz|interval|hstore|point)/, 'text'],
+  [/^interval/, 'interval'],
+  [/^(?!bit|timetz|hstore|point)/, 'text'],
 ]
 
 export const type = (
@@ -145,11 +146,25 @@ const jsonb = type('jsonb', [literals.anyJson], {
   large: `to_jsonb(${largeText})`,
   default: `'{"a": 1}'`,
 })
+/** Each part has a sign of its own. */
+function anyInterval(choices: Choices): string {
+  const units = { months: 30, days: 70, hours: 50, microseconds: 4e9 }
+  const parts = Object.entries(units).map(([unit, limit]) => {
+    const sign = choices.pick(['+', '+', '-'])
+    return `${sign}${choices.chance(0.4) ? 0 : choices.below(limit)} ${unit}`
+  })
+  return quoted(parts.join(' '))
+}
+const intervalEdges = texts('1 month', '-0.000001 s', '0', '178000000 years', '2562047788 hours')
+const interval = type('interval', [anyInterval, anyInterval, anyInterval, ...intervalEdges], {
+  default: "'1 month'",
+  inexact: infinities,
+})
 const mood = type('mood', texts('sad', "it's ok", 'a,b'), { default: "'sad'" })
 
 const scalars = [
   ...[boolean, integer, bigint, text, numeric, fixed, double, date, timestamp, timestamptz],
-  ...[uuid, bytea, jsonb, mood],
+  ...[uuid, bytea, jsonb, mood, interval],
   type('smallint', texts('32767', '-32768', '0'), { default: '0', wider: integer }),
   type('oid', texts('4294967295', '0')),
   type('real', [literals.anyFloat, ...floatEdges, "'3.4028235e38'", "'1e-45'"], {
@@ -182,20 +197,6 @@ const scalars = [
     wider: type('timestamp', [anyTimestamp(6)]),
   }),
   type('timestamptz(0)', [anyTimestamp(0)], { native: infinities }),
-  type(
-    'interval',
-    texts(
-      '1 year 2 months 3 days 04:05:06.789012',
-      '-1 day +00:00:01.5',
-      '-0.000001 s',
-      '0',
-      '178000000 years',
-      '2562047788 hours',
-    ),
-    {
-      inexact: infinities,
-    },
-  ),
   // The sink creates a jsonb column.
   type('json', [literals.anyJson], {
     large: `to_json(${largeText})`,
@@ -242,6 +243,7 @@ const arrays = [
   arrayOf(bytea, 'md5(i::text)', 200),
   arrayOf(jsonb, 'to_jsonb(md5(i::text))', 200),
   arrayOf(mood),
+  arrayOf(interval),
 ]
 
 export const types = Object.fromEntries([...scalars, ...arrays].map((entry) => [entry.sql, entry]))

@@ -8,7 +8,7 @@ import * as pgTypes from './postgres-types.ts'
 import type { RoundSettings } from './settings.ts'
 import { addColumn } from './sql-migrations.ts'
 import { scratchName } from './sql-scratch.ts'
-import { SqlStore } from './sql-store.ts'
+import { SqlStore, type StoreDialect } from './sql-store.ts'
 import type { SqlSource } from './sql-subject.ts'
 import { type Dialect, idsOf, type SqlTable, type Step } from './sql-table.ts'
 
@@ -133,13 +133,29 @@ const dialect: Dialect = {
   ],
 }
 
+export const storeDialect: StoreDialect = {
+  quote: dialect.quote,
+  columnsOf: (table) =>
+    `SELECT attname AS name, '' AS type, attnum = ANY (
+         SELECT unnest(conkey) FROM pg_constraint WHERE conrelid = attrelid AND contype = 'p'
+       ) AS "isKey" FROM pg_attribute
+       WHERE attrelid = to_regclass(${quoted(dialect.quote(table))})
+       AND attnum > 0 AND NOT attisdropped`,
+  // Unlike a cast, concat() prints a value as its type does.
+  print: (id) => `CASE WHEN ${id} IS NOT NULL THEN concat(${id}) END`,
+  literal: quoted,
+}
+
+export type PostgresServer = Pick<Awaited<ReturnType<typeof startPostgres>>, 'connection'>
+export type Publication = Pick<RoundSettings, 'isGuarded' | 'publishesAllTables'>
+
 /**
  * The application and the connectors own the database, and are no superusers.
  * @param asSource What a superuser prepares, once, for a source.
  */
 export async function postgresStore(
-  { connection }: Awaited<ReturnType<typeof startPostgres>>,
-  asSource?: RoundSettings,
+  { connection }: PostgresServer,
+  asSource?: Publication,
 ): Promise<SqlStore> {
   const database = await createManagedDatabase(connection)
   const admin = new pg.Client({ ...connection, database: database.name })
@@ -152,24 +168,12 @@ export async function postgresStore(
   await admin.end()
   database.setUp = "SET TimeZone = 'UTC'"
   await database.sql(pgTypes.definitions)
-  return new SqlStore('postgres', database, {
-    quote: dialect.quote,
-    columnsOf: (table) =>
-      `SELECT attname AS name, '' AS type, attnum = ANY (
-         SELECT unnest(conkey) FROM pg_constraint WHERE conrelid = attrelid AND contype = 'p'
-       ) AS "isKey" FROM pg_attribute
-       WHERE attrelid = to_regclass(${quoted(dialect.quote(table))})
-       AND attnum > 0 AND NOT attisdropped`,
-    // Unlike a cast, concat() prints a value as its type does.
-    print: (id) => `CASE WHEN ${id} IS NOT NULL THEN concat(${id}) END`,
-    literal: quoted,
-  })
+  return new SqlStore('postgres', database, storeDialect)
 }
 
 export const postgresSource: SqlSource = {
   dialect,
   config: {
-    'interval.handling.mode': 'string',
     // The tables of half of the seeds.
     'replica.identity.autoset.values': '.*case\\d*[02468]x.*:FULL',
   },

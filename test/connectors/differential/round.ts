@@ -256,7 +256,7 @@ export function describeFailure(
   maxLines = 1,
 ): string {
   const lines = generated.script.split('\n').map((line) => line.slice(0, 1500))
-  const flags = `--database ${subject.name} --target ${sink.target} --seed ${generated.seed}`
+  const flags = `--database ${subject.name} --kind tables --target ${sink.target} --seed ${generated.seed}`
   return [
     `FAILED npm run fuzz:connect -- ${flags} --scenarios 1`,
     ...failures,

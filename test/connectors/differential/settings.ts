@@ -16,6 +16,8 @@ export interface RoundSettings {
   readonly publishesAllTables: boolean
   /** Whether a superuser has installed the event triggers that guard the default publication. */
   readonly isGuarded: boolean
+  /** The source whose sinks reach PostgreSQL through a pooler. */
+  readonly pooledSource: 'postgres' | 'mysql'
   readonly tasks: number
   readonly outage: 'refused' | '503' | '404'
   /** One for each phase from the third on. */
@@ -33,6 +35,7 @@ export function settingsOf(seed: number): RoundSettings {
     hasSmallBatches: [1, 4, 6].includes(round % 7),
     publishesAllTables: round % 9 === 8,
     isGuarded: [1, 3, 5, 6].includes(round % 9),
+    pooledSource: (round % 11) % 2 === 0 ? 'postgres' : 'mysql',
     tasks: 1 + (round % 3),
     outage: (['404', 'refused', '503'] as const)[Math.floor(round / 2) % 3] ?? '404',
     faults: new Choices(round).shuffled(faults),
@@ -48,6 +51,7 @@ export function featuresOf(settings: RoundSettings): string[] {
     hasSmallBatches ? 'small batches' : 'large batches',
     settings.publishesAllTables ? 'publication of all tables' : 'default publication',
     settings.isGuarded ? 'event triggers' : 'no event triggers',
+    `pooler for the copies of ${settings.pooledSource}`,
     `tasks.max=${tasks}`,
   ]
 }

@@ -12,23 +12,11 @@ export function printerOf(columns: readonly Column[]): Printer {
   return (name, row) => canonical(kinds.get(name) ?? 'text', row.get(name) ?? null)
 }
 
-/** Gives MySQL's zero dates their documented value: null, or the epoch in a required column. */
-export function withoutZeroDates(table: StoredTable | undefined, columns: readonly Column[]) {
-  const replace = ([name, text]: [string, string | null]): [string, string | null] => {
-    if (!text?.startsWith('0000-00-00')) return [name, text]
-    const isRequired = columns.findLast((column) => column.name === name)?.isRequired
-    return [name, isRequired ? text.replace('0000-00-00', '1970-01-01') : null]
-  }
-  return table && { ...table, rows: table.rows.map((row) => new Map([...row].map(replace))) }
-}
-
 export function isIncomplete(
   table: StoredTable | undefined,
   copy: StoredTable | undefined,
 ): boolean {
-  const hasZeroDate = (row: Row) => row.values().some((text) => text?.startsWith('0000-00-00'))
-  const { columns = [], rows = [] } = table ?? {}
-  return columns.some((name) => !copy?.columns.includes(name)) || rows.some(hasZeroDate)
+  return table?.columns.some((name) => !copy?.columns.includes(name)) ?? false
 }
 
 const listOf = (names: readonly string[]) => names.toSorted().join(', ')

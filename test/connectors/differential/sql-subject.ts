@@ -4,14 +4,7 @@ import type { DataSchema } from '@naru/data'
 import type { Settings } from '../connect-cluster.ts'
 import { eventOf } from '../relational/test-database.ts'
 import { plant } from './planting.ts'
-import {
-  damageOf,
-  isIncomplete,
-  printerOf,
-  rowDifference,
-  shapeDifference,
-  withoutZeroDates,
-} from './sql-oracle.ts'
+import { damageOf, isIncomplete, printerOf, rowDifference, shapeDifference } from './sql-oracle.ts'
 import { sqlScenario } from './sql-scenario.ts'
 import { scratchPattern } from './sql-scratch.ts'
 import { SqlStore } from './sql-store.ts'
@@ -85,6 +78,9 @@ export async function sqlSubject(
     ]),
     generate: (choices) => sqlCase(options, source, stores, choices),
     mark: async () => void (await database.sql(`INSERT INTO ${markerTable} VALUES (${++markers})`)),
+    async checkNeighbors() {
+      for (const store of stores) await store.checkNeighbors?.()
+    },
     beginTransaction: () => source.hold('INSERT INTO uncaptured VALUES (1)'),
     async endTransactions() {
       for (const store of [source, ...stores]) if (store instanceof SqlStore) await store.release()
@@ -189,7 +185,7 @@ function sqlCase(
         const type = /^CREATE TYPE (enum_\w+)/.exec(statement)?.[1]
         if (type !== undefined) await run(`DROP TYPE ${type}`)
         await run(statement)
-        states.push(withoutZeroDates(await source.read(table.name), pastColumns))
+        states.push(await source.read(table.name))
       }
     }
     return { states, reached, columns: pastColumns }
@@ -237,8 +233,7 @@ function sqlCase(
     countRows: async () => (await source.database.sql(`SELECT n FROM ${table.id}`)).length,
     async compare(sink, { isExactlyOnce }) {
       const store = storeOf(sink)
-      const [stored, copy] = await read(store)
-      const original = withoutZeroDates(stored, table.copied)
+      const [original, copy] = await read(store)
       const print = printerOf(store === alike ? [] : table.copied)
       let rows = copy?.rows ?? []
       // Without a key, a sink cannot recognize a row that the source has repeated.

@@ -166,6 +166,9 @@ export class SqlTable {
     this.columns = choices.times(this.isNative ? 5 : 2, this.isNative ? 12 : 6, () =>
       this.newColumn(),
     )
+    const interval = dialect.types['interval']
+    if (interval !== undefined && choices.uses('interval', 0.3))
+      this.columns.push(this.newColumn(interval))
     this.hasLarge = choices.uses('large values', dialect.omitsUnchanged ? 0.3 : 0.1)
     if (this.hasLarge)
       this.columns.push(this.newColumn(choices.oneOf(typesWhere((t) => t.large && t.kind))))

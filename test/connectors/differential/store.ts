@@ -26,6 +26,8 @@ export interface Store extends AsyncDisposable {
   /** A sink that copies the tables of these cases, each under its id. */
   sinkConfig(ids: readonly string[]): Settings
   read(table: string): Promise<StoredTable | undefined>
+  /** Rejects if a sink has disturbed the other users of the system. */
+  checkNeighbors?(): Promise<void>
   /** Omits the edits that the table's types or constraints forbid. */
   edit(table: string, edits: readonly Edit[], key: readonly string[]): Promise<void>
 }

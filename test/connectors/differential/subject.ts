@@ -61,7 +61,7 @@ export interface Case {
    * @param wasComplete Whether the copy had caught up after phase 1.
    */
   findDamage?(sink: string, wasComplete: boolean): Promise<string | undefined>
-  /** Whether an equal copy still lacks a column of the table, or a zero date. */
+  /** Whether an equal copy still lacks a column of the table. */
   isIncomplete?(sink: string): Promise<boolean>
   /** Makes some rows of an equal copy differ, or none. */
   plant?(sink: string): Promise<Planted>
@@ -98,6 +98,8 @@ export interface Subject extends AsyncDisposable {
   generate(choices: Choices): Case
   /** Inserts a row into the `markerTable` of every source. */
   mark(): Promise<void>
+  /** Rejects if a sink has disturbed the other users of its target. */
+  checkNeighbors?(): Promise<void>
   /** Opens a transaction in the source, which writes a table that no connector captures. */
   beginTransaction?(): Promise<void>
   /** Rolls back that transaction, and those that have locked copies. */
@@ -129,9 +131,14 @@ export class Choices extends SeededRandom {
 
   /** Whether to use a feature. */
   uses(feature: string, probability = 1): boolean {
-    const isUsed = this.chance(probability) && this.allows(feature)
-    if (isUsed) this.features.add(feature)
-    return isUsed
+    return this.chance(probability) && this.takes(feature)
+  }
+
+  /** Uses a feature unless it is excluded, and draws no number. */
+  takes(feature: string): boolean {
+    if (!this.allows(feature)) return false
+    this.features.add(feature)
+    return true
   }
 
   /** Picks an entry, whose name is a feature. It is an allowed one, unless there is none. */

@@ -4,8 +4,10 @@ import { startPostgres } from '../servers/postgres.ts'
 import { startIceberg } from './iceberg.ts'
 import { mongodbSubject } from './mongodb.ts'
 import { mysqlSource, mysqlStore } from './mysql.ts'
-import { postgresSource, postgresStore } from './postgres.ts'
-import { type RoundSettings, settingsOf } from './settings.ts'
+import { PooledStore } from './pooled-store.ts'
+import { type Publication, postgresSource, postgresStore } from './postgres.ts'
+import { settingsOf } from './settings.ts'
+import type { SqlStore } from './sql-store.ts'
 import { sqlSubject } from './sql-subject.ts'
 import type { Subject } from './subject.ts'
 
@@ -33,25 +35,27 @@ export class Servers implements AsyncDisposable {
     targets = targetsBySource[source] ?? [],
   ): Promise<Subject> {
     if (source === 'mongodb') return mongodbSubject(await this.#mongodb())
+    const settings = settingsOf(seed)
+    const createTarget = async (name: string) => {
+      if (name === 'iceberg') return (await this.#iceberg()).createStore()
+      const isPooled = name === 'postgres' && source === settings.pooledSource
+      return isPooled ? PooledStore.create(await this.#postgres()) : this.createSqlStore(name)
+    }
     const [database, stores] = await Promise.all([
-      this.#createSqlStore(source, settingsOf(seed)),
-      Promise.all(
-        targets.map(async (name) =>
-          name === 'iceberg' ? (await this.#iceberg()).createStore() : this.#createSqlStore(name),
-        ),
-      ),
+      this.createSqlStore(source, settings),
+      Promise.all(targets.map(createTarget)),
     ])
     return sqlSubject(source === 'postgres' ? postgresSource : mysqlSource, database, stores)
+  }
+
+  async createSqlStore(name: string, asSource?: Publication): Promise<SqlStore> {
+    if (name === 'postgres') return postgresStore(await this.#postgres(), asSource)
+    return mysqlStore(await this.#mysql())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const result of await Promise.allSettled(this.#starting))
       if (result.status === 'fulfilled') await result.value[Symbol.asyncDispose]()
-  }
-
-  async #createSqlStore(name: string, asSource?: RoundSettings) {
-    if (name === 'postgres') return postgresStore(await this.#postgres(), asSource)
-    return mysqlStore(await this.#mysql())
   }
 
   #once<Server extends AsyncDisposable>(start: () => Promise<Server>): () => Promise<Server> {

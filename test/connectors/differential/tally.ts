@@ -1,4 +1,5 @@
 /** Counts the outcomes for each source and target, and the features that a run has covered. */
+import type { Incident } from './incidents/incident.ts'
 import type { Copy } from './pipelines.ts'
 import { featuresOf, settingsOf } from './settings.ts'
 import { reasonOf } from './stops.ts'
@@ -14,8 +15,11 @@ const count = (counts: Map<string, number>, name: string, amount = 1) =>
 const list = (counts: ReadonlyMap<string, number>) =>
   [...counts].map(([name, amount]) => `${name} ${amount}`).join(', ')
 
+const noOutcomes = () => new Map(['scenarios', 'equal', 'stopped', 'failed'].map((it) => [it, 0]))
+
 export class Tally {
   readonly #pairs = new Map<string, Map<string, number>>()
+  readonly #incidents = new Map<string, Map<string, number>>()
   readonly #reasons = new Map<string, number>()
   readonly #features = new Map<string, number>()
 
@@ -35,20 +39,32 @@ export class Tally {
         count(this.#features, feature)
   }
 
+  addIncidents(incidents: readonly Incident[]): void {
+    for (const { kind, database, choices, outcome, failure } of incidents) {
+      const outcomes = this.#incidents.getOrInsertComputed(`${kind} in ${database}`, noOutcomes)
+      count(outcomes, 'scenarios')
+      count(outcomes, failure === undefined ? outcome : 'failed')
+      for (const feature of choices.features) count(this.#features, feature)
+    }
+  }
+
   scenarios(source: string, target: string): number {
     return this.#outcomesOf(source, target).get('scenarios') ?? 0
   }
 
   get hasPassed(): boolean {
+    if (this.#incidents.values().some((outcomes) => outcomes.get('failed') !== 0)) return false
     return [...this.#pairs.values()].every((outcomes) => {
       const { scenarios = 0, stopped = 0, failed } = Object.fromEntries(outcomes)
       return failed === 0 && stopped <= Math.max(scenarios, minSample) * maxStopped
     })
   }
 
-  /** A line for each source and target. */
+  /** A line for each source and target, and for each kind of incident. */
   get outcomes(): string {
-    return [...this.#pairs].map(([pair, outcomes]) => `${pair}: ${list(outcomes)}`).join('\n')
+    return [...this.#pairs, ...this.#incidents]
+      .map(([pair, outcomes]) => `${pair}: ${list(outcomes)}`)
+      .join('\n')
   }
 
   toString(): string {
@@ -60,9 +76,6 @@ export class Tally {
   }
 
   #outcomesOf(source: string, target: string): Map<string, number> {
-    const pair = `${source} to ${target}`
-    const zeros = ['scenarios', 'equal', 'stopped', 'failed'].map((name) => [name, 0] as const)
-    if (!this.#pairs.has(pair)) this.#pairs.set(pair, new Map(zeros))
-    return this.#pairs.get(pair) as Map<string, number>
+    return this.#pairs.getOrInsertComputed(`${source} to ${target}`, noOutcomes)
   }
 }
