@@ -26,7 +26,7 @@ beforeAll(async () => {
   git('add', '--all')
   git('-c', 'user.name=test', '-c', 'user.email=test@example.com', 'commit', '--allow-empty', '-m.')
   const tools = new Project(join(directory, 'tools'))
-  await tools.run('node', [join(root, 'dev/pack.ts'), '--destination', directory, 'naru'])
+  await tools.run('npm', ['run', 'pack', '--', '--destination', directory, 'naru'], { cwd: root })
 })
 
 afterAll(() => {
@@ -106,6 +106,29 @@ describe('the tarball, in a project', () => {
     })
   })
 
+  it('does not start a broker with an s3: URL, and prints the command that it needs', async () => {
+    const settings = [
+      `log.dirs=${join(project.path, 'data')}`,
+      'remote.log.storage.system.enable=true',
+      'naru.remote.storage.url=s3://bucket',
+      'naru.remote.storage.s3.endpoint=http://127.0.0.1:1',
+    ]
+    const args = ['start', ...settings.flatMap((setting) => ['--set', setting])]
+    expect(await project.run(naru, args, { status: 2 })).toMatch(/Run: npm .* @aws-sdk\/client-s3@/)
+  })
+
+  it('shares its tarballs between the packages of a workspace', async () => {
+    const workspace = new Project(join(directory, 'workspace'))
+    workspace.write('package.json', '{ "workspaces": ["a", "b"] }')
+    for (const name of ['a', 'b']) {
+      const member = new Project(join(workspace.path, name))
+      member.write('package.json', JSON.stringify({ name }))
+      await member.run(naru, ['add', 'client'])
+    }
+    expect(workspace.files('{.,a,b}/{vendor,.npmrc}').sort()).toEqual(['.npmrc', 'vendor'])
+    await workspace.run('npm', ['ls', '--all'])
+  })
+
   it('lets a newcomer follow docs/tutorials/FIRST-TEST.md', async () => {
     const newcomer = new Project(join(directory, 'newcomer'))
     const blocks = /(?:this as `(.+)`:\n\n)?```\w+\n([\s\S]*?)```/g
@@ -116,6 +139,13 @@ describe('the tarball, in a project', () => {
         output += await newcomer.run('bash', ['-ec', code.replaceAll('npx git+URL', '"$0"'), naru])
     }
     expect(output).toMatch(/pass 1\b[\s\S]*fail 0\b/)
+  })
+
+  it('keeps its command when the project also gets @naru/cli', async () => {
+    await project.run(naru, ['add', 'cli'])
+    fs.rmSync(naru)
+    fs.symlinkSync('../@naru/cli/bin/naru.js', naru)
+    expect(await project.run(naru, ['add', 'x'], { status: 2 })).toContain('s3-store')
   })
 
   it('replaces kafkajs, and leaves the manifest alone if npm fails', async () => {

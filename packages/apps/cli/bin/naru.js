@@ -32,9 +32,14 @@ if (existsSync(join(root, 'node_modules', '@naru'))) {
   module.enableCompileCache()
 }
 
+// If a project has both this package and `naru`, npm links either command. Only `naru` has all.
+const product = join(root, 'node_modules', 'naru', 'dev', 'naru.js')
+const isLinked = dirname(process.argv[1] ?? '') === join(root, 'node_modules', '.bin')
+
 if (isCheckout) {
   const { registerCheckoutLoader } = await import('../src/checkout-loader.ts')
   registerCheckoutLoader(new URL('../../..', import.meta.url).href)
 }
+if (isLinked && existsSync(product)) await import(pathToFileURL(product).href)
 // The release build rewrites the extension.
-await import('../src/main.ts')
+else await import('../src/main.ts')

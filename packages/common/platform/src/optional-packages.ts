@@ -24,12 +24,28 @@ export function missingDependencies(name: string, importer: string): string[] {
   return [...missing].sort()
 }
 
-/** Says how to make the package `name` loadable. */
-export function installationHint(name: string, importer: string): string {
+/**
+ * Returns the result of `load`, which imports the package `name`. If that or a dependency is
+ * missing, throws the result of `toError`, which gets the remedy.
+ */
+export async function importOptional<T>(
+  { name, importer }: { readonly name: string; readonly importer: string },
+  load: () => Promise<T>,
+  toError: (remedy: string) => Error,
+): Promise<T> {
+  const failure = () => toError(remedyOf(name, importer))
+  // The import alone would not show a dependency that is loaded later, or by a thread.
+  if (missingDependencies(name, importer).length > 0) throw failure()
+  return load().catch((error: NodeJS.ErrnoException) => {
+    throw error.code === 'ERR_MODULE_NOT_FOUND' ? failure() : error
+  })
+}
+
+function remedyOf(name: string, importer: string): string {
   const manifest = manifestOf(name, importer) ?? ''
   // Not `npm install NAME`: a package of that name in the registry is not ours.
   if (!ownPackages.test(manifest))
-    return `Add ${name} to the project that has @naru/cli (docs/guides/INSTALL.md)`
+    return `Add ${name} to the project that has @naru/cli (docs/reference/PACKAGES.md)`
   const directory = manifest.replace(ownPackages, '')
   const packages = missingDependencies(name, importer).join(' ')
   if (existsSync(join(directory, 'package.json')))

@@ -19,7 +19,6 @@
  */
 
 export type { SchemaSource, SchemaType } from '@naru/schemas'
-export { Temporal } from './values/temporal.ts'
 export type { CompiledSchema } from './compile.ts'
 export { type DeserializerOptions, SchemaDeserializer } from './deserializer.ts'
 export { SchemaError, SchemaRegistryError, SerializationError } from './errors.ts'
@@ -44,4 +43,5 @@ export { SchemaSerializer, type SerializerOptions } from './serializer.ts'
 export type { SubjectNameStrategy } from './subject-name.ts'
 export { Decimal } from './values/decimal.ts'
 export { parseJson, stringifyJson } from './values/json.ts'
+export { Temporal } from './values/temporal.ts'
 export type { Value } from './values/value.ts'

@@ -14,7 +14,7 @@ const specs = (version: string, ...names: string[]) =>
     names.map((name) => [`@naru/${name}`, `file:vendor/naru-${name}-${version}.tgz`]),
   )
 const add = (manifest: object, names: string[], isDev = false) =>
-  planAddition(manifest, available, { names, isDev }).manifest
+  planAddition(manifest, available, { names, isDev, vendor: 'vendor' }).manifest
 
 it('adds a package with those that it needs, and keeps the rest of the manifest', () => {
   expect(add({ name: 'shop', dependencies: { kafkajs: '^2.2.4' } }, ['@naru/client'])).toEqual({

@@ -23,32 +23,35 @@ export interface Addition {
   readonly libraries: readonly Library[]
 }
 
-export const vendorDirectory = 'vendor'
+export interface Request {
+  readonly names: readonly string[]
+  readonly isDev: boolean
+  /** The directory of the tarballs, as a relative URL from that of the manifest. */
+  readonly vendor: string
+}
 
 /** The name under which a project imports the library. */
 export function dependencyName({ name }: Library): string {
   return name === 'kafkajs' ? name : `@naru/${name}`
 }
 
-export function tarballSpec({ name, version }: Library): string {
-  return `file:${vendorDirectory}/naru-${name}-${version}.tgz`
+export function tarballSpec({ name, version }: Library, vendor: string): string {
+  return `file:${vendor}/naru-${name}-${version}.tgz`
 }
 
 /** @throws Failure if one of `names` is not `available`. */
 export function planAddition(
   manifest: Manifest,
   available: readonly Library[],
-  { names, isDev }: { readonly names: readonly string[]; readonly isDev: boolean },
+  { names, isDev, vendor }: Request,
 ): Addition {
   const byName = new Map(available.map((library) => [library.name, library]))
   const find = (name: string): Library => {
     const library = byName.get(name.replace(/^@naru\//, ''))
     if (library !== undefined) return library
     const known = [...byName.keys()].sort()
-    throw usageError(
-      `Unknown package ${name}`,
-      suggestion(name, known, `Expected one of: ${known.join(', ')}`),
-    )
+    const fallback = `This command has ${known.join(', ')}. That of the package naru has all`
+    throw usageError(`Unknown package ${name}`, suggestion(name, known, fallback))
   }
   const withNeeds = (section: Dependencies | undefined, added: readonly string[]): Set<Library> => {
     const present = available.filter((library) => isInstalled(library, section))
@@ -63,7 +66,10 @@ export function planAddition(
     const others = Object.entries(before).filter(
       ([name]) => !libraries.some((library) => dependencyName(library) === name),
     )
-    const entries = [...own].map((library) => [dependencyName(library), tarballSpec(library)])
+    const entries = [...own].map((library) => [
+      dependencyName(library),
+      tarballSpec(library, vendor),
+    ])
     return Object.fromEntries([...others, ...entries])
   }
   const dependencies = section(manifest.dependencies, production)

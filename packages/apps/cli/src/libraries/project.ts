@@ -1,8 +1,8 @@
 /** Installs the packages that lie beside the command into a user's npm project. */
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { Failure, usageError } from '@naru/cli-kit'
+import { basename, dirname, join, relative } from 'node:path'
+import { Failure, messageOf, usageError } from '@naru/cli-kit'
 import { executable } from '../executable.ts'
 import {
   dependencyName,
@@ -10,7 +10,6 @@ import {
   type Manifest,
   planAddition,
   tarballSpec,
-  vendorDirectory,
 } from './addition.ts'
 
 const scope = join(executable, '../../..')
@@ -19,41 +18,44 @@ const registryGuard = '@naru:registry=unpublished'
 const otherLockFiles = ['pnpm-lock.yaml', 'yarn.lock', 'bun.lock']
 const docs = 'docs/reference/PACKAGES.md'
 
+export interface Added {
+  readonly libraries: readonly Library[]
+  /** Holds vendor/ and .npmrc. In a workspace this is its root, where alone npm reads that file. */
+  readonly root: string
+}
+
 /**
  * Adds the packages in `names` to the project of `directory`, with those that they need, and
- * updates those that it has. Returns them all. A failure leaves the manifest as it was.
+ * updates those that it has. A failure leaves the manifest as it was.
  */
-export function addLibraries(
-  directory: string,
-  names: readonly string[],
-  isDev: boolean,
-): readonly Library[] {
-  const project = projectOf(directory) ?? directory
-  const lockFile = otherLockFiles.find((name) => fs.existsSync(join(project, name)))
-  if (lockFile !== undefined) {
-    const message = `naru add installs with npm, but ${project} has ${lockFile}`
-    throw usageError(message, `See ${docs}#pnpm-and-yarn`)
-  }
+export function addLibraries(directory: string, names: readonly string[], isDev: boolean): Added {
+  const project = fs.realpathSync(projectOf(directory) ?? directory)
   const path = join(project, 'package.json')
   const text = readIfPresent(path) ?? '{}\n'
-  const { manifest, libraries } = planAddition(parse(text, path), availableLibraries(), {
-    names,
-    isDev,
-  })
-  const vendor = join(project, vendorDirectory)
-  fs.mkdirSync(vendor, { recursive: true })
+  const before = parse(text, path)
+  const root = fs.existsSync(path) ? npm(['prefix'], project).trim() : project
+  const lockFile = otherLockFiles.find((name) => fs.existsSync(join(root, name)))
+  if (lockFile !== undefined) {
+    const message = `naru add installs with npm, but ${root} has ${lockFile}`
+    throw usageError(message, `See ${docs}#pnpm-and-yarn`)
+  }
+  const destination = join(root, 'vendor')
+  const vendor = relative(project, destination).replaceAll('\\', '/')
+  const request = { names, isDev, vendor }
+  const { manifest, libraries } = planAddition(before, availableLibraries(), request)
+  fs.mkdirSync(destination, { recursive: true })
   const sources = libraries.map(({ name }) => `./${name}`)
-  npm(['pack', '--loglevel=error', ...sources], scope, { npm_config_pack_destination: vendor })
-  guardRegistry(join(project, '.npmrc'))
+  npm(['pack', '--loglevel=error', ...sources], scope, { npm_config_pack_destination: destination })
+  guardRegistry(join(root, '.npmrc'))
   const indent = /^[\t ]+/m.exec(text)?.[0] ?? '  '
   fs.writeFileSync(path, `${JSON.stringify(manifest, undefined, indent)}\n`)
   using onFailure = new DisposableStack()
   onFailure.defer(() => fs.writeFileSync(path, text))
   // Naming the tarballs makes npm read them again, although their names may not have changed.
-  const specs = libraries.map((library) => `${dependencyName(library)}@${tarballSpec(library)}`)
-  npm(['install', ...specs], project)
+  const specs = libraries.map((it) => `${dependencyName(it)}@${tarballSpec(it, vendor)}`)
+  npm(['install', ...(isDev ? ['--include=dev'] : []), ...specs], project)
   onFailure.move()
-  return libraries
+  return { libraries, root }
 }
 
 function availableLibraries(): Library[] {
@@ -80,9 +82,11 @@ function projectOf(directory: string): string | undefined {
 
 function parse(text: string, path: string): Manifest {
   try {
-    return JSON.parse(text)
+    const manifest = JSON.parse(text)
+    if (manifest?.constructor !== Object) throw new Error(`got ${text.trim().slice(0, 40)}`)
+    return manifest
   } catch (error) {
-    throw usageError(`${path} must be JSON: ${(error as Error).message}`)
+    throw usageError(`${path} must be a JSON object: ${messageOf(error)}`, 'Correct the file')
   }
 }
 
@@ -98,13 +102,14 @@ function readIfPresent(path: string): string | undefined {
 }
 
 /** On Windows only a shell can run npm, so `words` must hold no text of the user. */
-function npm(words: readonly string[], cwd: string, variables: NodeJS.ProcessEnv = {}): void {
-  const { status, error } = spawnSync(['npm', ...words].join(' '), {
+function npm(words: readonly string[], cwd: string, variables: NodeJS.ProcessEnv = {}): string {
+  const { status, error, stdout } = spawnSync(['npm', ...words].join(' '), {
     cwd,
     env: { ...process.env, ...variables },
     shell: true,
-    stdio: ['ignore', 'ignore', 'inherit'],
+    stdio: ['ignore', 'pipe', 'inherit'],
+    encoding: 'utf8',
   })
-  if (status === 0) return
+  if (status === 0) return stdout
   throw new Failure('INSTALLATION_FAILED', `npm ${words[0]} failed in ${cwd}`, { cause: error })
 }

@@ -12,7 +12,7 @@ import {
   type TransformPlugin,
 } from '@naru/connect-api'
 import { ConfigError, nearestName } from '@naru/model'
-import { installationHint, missingDependencies } from '@naru/platform/optional-packages'
+import { importOptional, missingDependencies } from '@naru/platform/optional-packages'
 import { predicates, transformations } from '../transforms/index.ts'
 import { type CatalogEntry, catalog } from './catalog.ts'
 import { checkedConverter, checkedTransform } from './contracts.ts'
@@ -101,13 +101,14 @@ function locate(packageName: string): string | undefined {
 }
 
 async function loadBuiltIn({ name, package: packageName }: CatalogEntry): Promise<Connector> {
-  const specifier = locate(packageName) ?? packageName
-  const { connectors } = await import(specifier).catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
-    throw new ConnectError(`Connector ${name} is not installed`, {
-      hint: `${installationHint(packageName, import.meta.url)}\nDo so on every worker, and restart it`,
-    })
-  })
+  const { connectors } = await importOptional(
+    { name: packageName, importer: import.meta.url },
+    () => import(locate(packageName) ?? packageName),
+    (remedy) =>
+      new ConnectError(`Connector ${name} is not installed`, {
+        hint: `${remedy}\nDo so on every worker, and restart it`,
+      }),
+  )
   return (connectors as Connector[]).find((connector) => connector.name === name) as Connector
 }
 

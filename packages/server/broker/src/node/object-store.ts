@@ -1,7 +1,7 @@
 import type { ObjectStore } from '@naru/base'
 import { ConfigError } from '@naru/model'
 import { foregroundClock, nodeFileSystem, systemRandom } from '@naru/platform'
-import { installationHint } from '@naru/platform/optional-packages'
+import { importOptional } from '@naru/platform/optional-packages'
 import { DirectoryStore, logsRoot } from '@naru/tiering'
 import type { BrokerConfig } from '../config/config.ts'
 import type { SecretWatch } from '../security/secret-watch.ts'
@@ -28,12 +28,12 @@ export async function openObjectStore(
     const platform = { fileSystem: nodeFileSystem, clock: foregroundClock, random: systemRandom }
     return new DirectoryStore({ ...platform, root: location.path, timeoutMs })
   }
-  const { S3Store } = await import('@naru/s3-store').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
-    const message = 'An s3: URL needs the AWS SDK, which is not installed'
-    const hint = installationHint('@naru/s3-store', import.meta.url)
-    throw new ConfigError('NARU-CFG-002', { message, where, hint })
-  })
+  const message = 'An s3: URL needs the AWS SDK, which is not installed'
+  const { S3Store } = await importOptional(
+    { name: '@naru/s3-store', importer: import.meta.url },
+    () => import('@naru/s3-store'),
+    (hint) => new ConfigError('NARU-CFG-002', { message, where, hint }),
+  )
   // Small segments and backups may be replaced before the minimum duration that a class bills.
   const minBytes = Math.max(minBilledBytes, config.get('naru.remote.storage.segment.bytes') / 2)
   const { storageClass: name } = location
