@@ -122,6 +122,11 @@ it('takes the latest changes first, and names the files for which there is no ti
   expect(stdout).toMatch(/The 5 files of changed components .*\n +test\/cli: .*\n +The extended/)
 })
 
+it('says so if the clone lacks the last commit that has passed', () => {
+  write('.ci/shard', `1 ${'0'.repeat(40)}\n`)
+  expect(ci('--list')).toMatchObject({ status: 0, stderr: expect.stringContaining('lacks') })
+})
+
 it('keeps the shard after a failure, and counts a selected file without a result as one', () => {
   for (const file of shardedFiles) write(file, failing)
   fs.rmSync(join(repository, coreFiles[0]!))
@@ -207,7 +212,7 @@ it.each([
   [['--shard', ''], `--shard or .ci/shard must be between 1 and ${shardCount}, got ""`],
   [['--shard'], '--shard needs a number'],
   [['--shard', '1', '--all'], 'expected one --shard or --all, got 2'],
-  [['--since', 'absent'], '--since or .ci/shard must name a commit, got "absent"'],
+  [['--since', 'absent'], '--since must name a commit, got "absent"'],
   [['--retry'], 'unknown option --retry; see --help'],
 ])('rejects %j', (args, message) => {
   expect(ci(...args)).toMatchObject({ status: 2, stderr: `.ci/run: ${message}\n` })
