@@ -50,15 +50,6 @@ function capture(
 const eventOf = (record?: ConnectRecord) => record?.value.value as Record<string, Value>
 
 describe('CapturedTable', () => {
-  it('gives a zero date in a required column the epoch, despite a default or a null', () => {
-    const change = capture([
-      id,
-      { ...n, optional: false, default: 7, type: { ...n.type, convert: () => null } },
-    ])
-    change('c', null, ['1', null])
-    expect(eventOf(change('c', null, ['2', '0000-00-00'])[0])['after']).toEqual({ id: 2, n: 0 })
-  })
-
   it('logs the first zero date of a column', () => {
     const context = contextOf({})
     const change = capture([id, { ...n, type: { ...n.type, convert: () => null } }], {}, context)

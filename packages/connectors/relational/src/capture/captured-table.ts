@@ -164,11 +164,6 @@ export class CapturedTable<Raw> {
     return this.#definition.name
   }
 
-  /** The columns in which an event has had null or the epoch in place of a zero date. */
-  get zeroDateColumns(): ReadonlySet<string> {
-    return this.#zeroDateColumns
-  }
-
   /** The table version of the next records. */
   get header(): ConnectHeader | undefined {
     return this.#common[0]
@@ -411,17 +406,13 @@ export class CapturedTable<Raw> {
     return struct
   }
 
-  /**
-   * Replaces MySQL's 0000-00-00 with null, or with the epoch in a NOT NULL column. The column's
-   * default is not used, because it would pass for a real date. Nullability comes from the column's
-   * definition, since `#allowNull` may have relaxed the schema.
-   */
-  #zeroDate({ name: column, optional, type }: MappedColumn<Raw>): Value {
+  /** Replaces MySQL's 0000-00-00 with null, and logs the first of each column. */
+  #zeroDate({ name: column }: MappedColumn<Raw>): null {
     if (!this.#zeroDateColumns.has(column)) {
       this.#zeroDateColumns.add(column)
       this.#context.logger.warn('zero-date-replaced', { table: this.name, column })
     }
-    return optional ? null : (type.zero ?? zeroOf(type.schema))
+    return null
   }
 
   /**
