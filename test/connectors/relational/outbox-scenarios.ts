@@ -62,6 +62,35 @@ export function outboxScenarios({ cluster, startSource, until }: Harness) {
     },
   )
 
+  it.each([
+    ['Postgres', 'added'],
+    ['MySql', 'added'],
+    ['Postgres', 'read again'],
+  ] as const)('a deleted message of a %s outbox that is %s keeps its place', async (kind, how) => {
+    const isAdded = how === 'added'
+    await using relay = await start(
+      kind,
+      create('firstbox') + create('nextbox') + send('nextbox', 1),
+      {
+        'table.include.list': isAdded ? '.*\\.firstbox' : '.*box',
+        ...(kind === 'Postgres' && { 'publication.autocreate.mode': 'all_tables' }),
+      },
+    )
+    const { sql, name } = relay.source
+    await until(async () =>
+      expect((await cluster().tasks(name))[0]?.tables?.[0]?.state).toBe('FOLLOWING'),
+    )
+    await cluster().call(`PUT /connectors/${name}/stop`)
+    await until(async () => expect(await cluster().tasks(name)).toEqual([]))
+    await sql(`${send('nextbox', 2, 3, 4, 5)} DELETE FROM nextbox WHERE id IN (2, 4)`)
+    await relay.patch(isAdded ? { 'table.include.list': '.*box' } : { 'snapshot.mode': 'always' })
+    await cluster().call(`PUT /connectors/${name}/resume`)
+    await relay.expectMessages('nextbox', 1, 2, 3, 4, 5)
+    await sql(send('nextbox', 6))
+    const all = [...(isAdded ? [] : [1]), 1, 2, 3, 4, 5, 6]
+    await until(async () => expect(await relay.received('nextbox')).toEqual(all))
+  })
+
   it('an outbox whose key has no order needs a snapshot query', async () => {
     await using relay = await start('Postgres', create('textbox', 'text') + send('textbox', 2, 1))
     await relay.expectFailure('no integer key gives their order')

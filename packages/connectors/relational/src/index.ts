@@ -1,9 +1,4 @@
-export {
-  type ChangeLog,
-  type ChangeSource,
-  captureChanges,
-  type LogState,
-} from './capture/capture-changes.ts'
+export { captureChanges } from './capture/capture-changes.ts'
 export {
   type CaptureConfig,
   captureKeys,
@@ -14,6 +9,7 @@ export {
   validateFilters,
 } from './capture/capture-config.ts'
 export { CapturedTable, type Column, type Row } from './capture/captured-table.ts'
+export type { ChangeLog, ChangeSource, LogState } from './capture/change-source.ts'
 export {
   binaryType,
   bitsType,

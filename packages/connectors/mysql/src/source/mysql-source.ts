@@ -20,7 +20,7 @@ export const mysqlSource = defineSource({
   read: (context) =>
     captureChanges(
       context,
-      () => MySqlDatabase.connect(context),
+      (own) => MySqlDatabase.connect(own),
       (error) => explainError(error, 'database.user and database.password'),
     ),
 })

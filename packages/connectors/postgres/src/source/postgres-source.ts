@@ -21,7 +21,7 @@ export const postgresSource = defineSource({
   read: (context) =>
     captureChanges(
       context,
-      () => PostgresDatabase.connect(context),
+      (own) => PostgresDatabase.connect(own),
       (error) => explainError(error, 'database.user and database.password'),
     ),
 })

@@ -5,64 +5,26 @@
  * failing table is set aside.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type {
-  ConnectError,
-  ConnectRecord,
-  SourceBatch,
-  SourceOffset,
-  SourcePosition,
-} from '@naru/connect-api'
+import type { ConnectRecord, SourceBatch, SourceOffset, SourcePosition } from '@naru/connect-api'
 import { abortable } from '@naru/connect-api'
-import type { ChunkSession } from '../incremental/chunk-session.ts'
 import { IncrementalSnapshots } from '../incremental/incremental-snapshots.ts'
 import { AddedTables } from './added-tables.ts'
 import { type CaptureContext, takesSnapshots } from './capture-config.ts'
+import type { ChangeSource } from './change-source.ts'
 import { heartbeat } from './envelope.ts'
 import { LogCursor } from './log-cursor.ts'
 import { reportingProgress } from './log-progress.ts'
-import { sendBacklogs } from './outbox-backlogs.ts'
+import { type Reconnect, withoutLoggedMessages } from './logged-messages.ts'
+import { dueBacklogs, sendBacklogs } from './outbox-backlogs.ts'
 import { lateOutboxError, requireOrder } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
-import { type Snapshot, type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
+import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables } from './snapshot-locks.ts'
 import { TableHealth } from './table-health.ts'
 import { isPermanent } from './table-revision.ts'
 import { inTopicOrder } from './table-topics.ts'
 import { allowsReload, parseState, TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
-
-export interface ChangeLog {
-  /** Advances the cursor to the end of each batch. Yields empty batches while the log is idle. */
-  readonly batches: AsyncIterable<ConnectRecord[]>
-  /** Everything before `position` is durable, so the server may discard it. */
-  acknowledge?(position: SourcePosition): void
-}
-
-/** What a log's reader keeps up to date, and offsets store. */
-export interface LogState {
-  readonly cursor: LogCursor
-  readonly transactions: TransactionMetadata
-  readonly versions: TableVersions
-}
-
-/** A database. Its connections belong to the task's resources. */
-export interface ChangeSource<Raw> {
-  /** The patterns of `column.exclude.list` that matched no captured column on connecting. */
-  readonly unmatchedExclusions?: readonly string[]
-  /** The server's time, in epoch milliseconds. */
-  now(): Promise<number>
-  /** Returns the reason if the log cannot be resumed from `position`. */
-  findGap(position: SourcePosition): Promise<ConnectError | undefined>
-  /** Where to start without a snapshot. */
-  initialPosition(): Promise<SourcePosition>
-  snapshot(): Promise<Snapshot<Raw>>
-  /** The names that the tables of the catalog have in events. */
-  listTables(): Promise<readonly string[]>
-  openLog(state: LogState): Promise<ChangeLog>
-  /** Connects for incremental snapshots. */
-  openChunks(cursor: LogCursor): Promise<ChunkSession<Raw>>
-  execute(statement: string): Promise<unknown>
-}
 
 interface Tables {
   readonly versions: TableVersions
@@ -73,18 +35,19 @@ interface Tables {
 const idleOffsetIntervalMs = 1000
 
 /** Runs a source task. `explain` turns a driver's error into a `ConnectError`. */
-export async function* captureChanges<Raw>(
-  context: CaptureContext,
-  connect: () => Promise<ChangeSource<Raw>>,
+export async function* captureChanges<Raw, Context extends CaptureContext>(
+  context: Context,
+  connect: (context: Context) => Promise<ChangeSource<Raw>>,
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch> {
   try {
-    const source = await abortable(connect(), context.signal)
+    const source = await abortable(connect(context), context.signal)
     const serverMs = await abortable(source.now(), context.signal)
     const versions = new TableVersions(context, Math.max(0, serverMs - context.clock.now()))
     await versions.open(source.unmatchedExclusions ?? [])
     const health = new TableHealth(context, versions, await context.offset(partitionOf(context)))
-    const offset = yield* prepare(context, source, { versions, health }, explain)
+    const reconnect: Reconnect<Raw> = (own) => connect({ ...context, ...own })
+    const offset = yield* prepare(context, { source, reconnect }, { versions, health }, explain)
     if (context.config['snapshot.mode'] !== 'initial_only')
       yield* stream(context, source, { versions, health }, offset, explain)
   } catch (error) {
@@ -107,7 +70,7 @@ function offsetsOf(
 /** Takes a snapshot if one is due, and returns the offset to stream from. */
 async function* prepare<Raw>(
   context: CaptureContext,
-  source: ChangeSource<Raw>,
+  { source, reconnect }: { source: ChangeSource<Raw>; reconnect: Reconnect<Raw> },
   { versions, health }: Tables,
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch, SourcePosition> {
@@ -134,7 +97,14 @@ async function* prepare<Raw>(
     await endAbandonedLoads(context, versions, new Set(names))
     if (!takesSnapshots(config) || versions.needsCommit) yield* commit(context, offset, versions)
     if (added.hasNewFilters) yield* commit(context, offset, added)
-    yield* sendBacklogs(context, source, versions)
+    const due = dueBacklogs(context, versions)
+    if (due.size > 0) {
+      const snapshot = await abortable(source.snapshot(), signal)
+      const outboxes = snapshot.tables.filter(({ table }) => due.has(table.name))
+      const tables = withoutLoggedMessages(context, reconnect, offset, outboxes)
+      yield* sendBacklogs(context, { ...snapshot, tables }, versions)
+      for (const table of due) versions.update(table, { backlog: null })
+    }
     if (versions.needsCommit) yield* commit(context, offset, versions)
     return offset
   }
@@ -146,6 +116,10 @@ async function* prepare<Raw>(
     isAfterGap,
     startsLog: offset === undefined,
   })
+  const sent =
+    offset === undefined || mode === 'initial_only'
+      ? snapshot.tables
+      : withoutLoggedMessages(context, reconnect, offset, snapshot.tables)
   // Prefer the stored position to the snapshot's. Rows that were published earlier may have been
   // deleted since, and only the log has those deletes.
   offset ??= snapshot.position
@@ -156,12 +130,7 @@ async function* prepare<Raw>(
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
   health.report({ isSnapshot: true })
   const unread = new Set<string>()
-  const tables = interruptibleTables(
-    context,
-    requireOrder(context, snapshot.tables),
-    snapshot.monitor,
-    unread,
-  )
+  const tables = interruptibleTables(context, requireOrder(context, sent), snapshot.monitor, unread)
   const onFailure = (name: string, cause: unknown) => {
     const error = explain(cause)
     if (!isPermanent(error) || !versions.onMissingRows(name, error)) throw cause

@@ -70,6 +70,6 @@ export function lateOutboxError({ config }: Context, table: string): ConnectErro
   const message = `Outbox ${table} was written before the log had its changes`
   if (config[lateOutboxKey] === 'snapshot') return new RetriableError(message)
   return new ConnectError(message, {
-    hint: `Set ${lateOutboxKey}=snapshot to send the messages that it still has, which can repeat some. Those that the application has deleted are not sent.`,
+    hint: `Set ${lateOutboxKey}=snapshot to send the messages that it still has. Those that the application has deleted are not sent.`,
   })
 }

@@ -92,7 +92,7 @@ export class TableVersions {
   }
 
   /** Learns what concerns other tables from every stored state, even of a table that is gone. */
-  async open(unmatchedExclusions: readonly string[]): Promise<void> {
+  async open(unmatchedExclusions: readonly string[] = []): Promise<void> {
     const { config, offsets } = this.#context
     this.#guard.unmatched = unmatchedExclusions
     for (const { partition, offset } of (await offsets?.()) ?? []) {
