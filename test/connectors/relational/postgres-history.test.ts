@@ -24,7 +24,7 @@ let primary: Postgres
 let db: TestDatabase
 /** The servers that have the primary's files as of row 1, and then write their own rows. */
 const forks = new Map<string, Postgres>()
-/** The offsets after WAL of another table only, and after row 2. */
+/** The offsets after WAL of another table only, after a snapshot with row 2, and after its commit. */
 const offsets = new Map<string, SourcePosition>()
 
 async function sql({ connection }: Postgres, text: string) {
@@ -63,7 +63,13 @@ beforeAll(async () => {
 
   await sql(primary, filler(2000))
   await readPast(source, 'idle')
+  await source.stop()
   await sql(primary, insertIds('t', [2]))
+  await using again = sourceOn(primary, offsets.get('idle'), { 'snapshot.mode': 'always' })
+  await readSnapshot(again)
+  await again.commit()
+  offsets.set('snapshot', again.offset(partition) as SourcePosition)
+  await again.stop()
   await readPast(source, 'ahead')
   await source.stop()
   for (const fork of forks.values()) {
@@ -94,6 +100,14 @@ it.each([
     name: 'ConnectError',
     message: expect.stringContaining(reason),
   })
+})
+
+it('reports the gap on a promoted standby that lacks a row of a repeated snapshot', async () => {
+  await using source = sourceOn(
+    forks.get('a promoted standby') as Postgres,
+    offsets.get('snapshot'),
+  )
+  await expect(source.read(1)).rejects.toThrow(/lacks the transactions from .* to the snapshot at/)
 })
 
 it.each(kinds)('skips nothing on %s that lacks only WAL of other tables', async (kind) => {

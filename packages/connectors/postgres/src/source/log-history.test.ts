@@ -1,5 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { afterCommit, type History, parseTimelines, positionAt, resume } from './log-history.ts'
+import {
+  afterCommit,
+  afterSnapshot,
+  type History,
+  parseTimelines,
+  positionAt,
+  type Resumption,
+  resume,
+} from './log-history.ts'
 
 const first: History = {
   systemId: '7000000000000000001',
@@ -64,5 +72,26 @@ describe('resume', () => {
     ['a log that ends at', { lsn: 500 }, first, { ...log, end: 499n }],
   ])('reports a slot that %s', (reason, stored, history, state) => {
     expect(resume(stored, history, state)).toContain(reason)
+  })
+})
+
+describe('a repeated snapshot', () => {
+  const positionOf = (...args: Parameters<typeof resume>) =>
+    (resume(...args) as Resumption).position
+  const stored = afterSnapshot(offset, positionOf(offset, first, log), 700n)
+
+  it('needs a server that has its rows, also after a restart', () => {
+    for (const each of [stored, positionOf(stored, restarted, log)]) {
+      expect(resume(each, promotedAt(699n), log)).toContain('to the snapshot at 0/2BC')
+      expect(resume(each, restarted, { ...log, end: 699n })).toContain('before the snapshot')
+      expect(positionOf(each, promotedAt(700n), log)).toMatchObject({ lsn: 100n })
+    }
+  })
+
+  it('belongs to the timeline in which it was taken', () => {
+    const promoted = promotedAt(600n)
+    const later = afterSnapshot(offset, positionOf(offset, promoted, log), 700n)
+    expect(positionOf(later, promoted, log)).toMatchObject({ lsn: 100n, timeline: 2 })
+    expect(resume(later, promotedAt(800n), log)).toContain('does not continue timeline 2')
   })
 })

@@ -5,6 +5,7 @@
  * log up to a *fork*, and has other transactions at the same LSNs after it. A position therefore
  * also names the history in which it was read, and the last transaction that it has delivered.
  * Keepalives move `lsn` beyond that transaction, which loses nothing if the source goes back.
+ * A repeated snapshot sends rows from beyond `lsn`, so its position counts as delivered too.
  *
  * For example, a commit ends at 100, keepalives reach 500, and a standby that is at 300 is
  * promoted. The source continues from 100. With a delivered commit at 400, it would report a gap.
@@ -61,6 +62,19 @@ export function afterCommit(
   return { ...position, lsn: end, sent_lsn: end, commit_lsn: lsn, commit_us: micros }
 }
 
+/**
+ * The offset after a snapshot at `lsn`, from which the log continues as it would have before.
+ * @param resumed What `resume` has made of `offset`, which names the history of the snapshot.
+ */
+export function afterSnapshot(
+  offset: SourcePosition,
+  resumed: SourcePosition | undefined,
+  lsn: bigint,
+): SourcePosition {
+  const { timeline, timeline_lsn, commit_lsn, commit_us, ...rest } = offset
+  return { ...(resumed ? { ...rest, ...resumed } : offset), snapshot_lsn: lsn }
+}
+
 /** A standby can change its timeline in the middle of a stream, so its positions name none. */
 function labelOf({ systemId, timelines, startMicros, isStandby }: History): SourcePosition {
   const { id, start } = timelines.at(-1) as Timeline
@@ -90,23 +104,29 @@ export function resume(
   const sent = min(lsn, numberOf('sent_lsn') ?? lsn)
   const [commit, micros] = [numberOf('commit_lsn'), numberOf('commit_us')]
   const last = commit !== undefined && micros !== undefined && commit < lsn && { commit, micros }
+  const snapshot = numberOf('snapshot_lsn') ?? 0n
   const resumeAt = (start: bigint): SourcePosition => ({
     ...positionAt(history, start),
     sent_lsn: sent,
+    ...(snapshot > sent && { snapshot_lsn: snapshot }),
     ...(last && { commit_lsn: last.commit, commit_us: last.micros }),
   })
   const { transaction } = offset
   const partial = typeof transaction === 'string' ? parseLsn(transaction) : undefined
   const delivered = partial === undefined ? sent : partial + 1n
-  if (delivered > end) return `belongs to a log that ends at ${formatLsn(end)}, before ${stored}`
+  const [needed, subject] =
+    snapshot > delivered
+      ? [snapshot, `the snapshot at ${formatLsn(snapshot)}`]
+      : [delivered, stored]
+  if (needed > end) return `belongs to a log that ends at ${formatLsn(end)}, before ${subject}`
 
   const fork = forkOf(offset['timeline'], numberOf('timeline_lsn') ?? 0n, history)
   const current = `timeline ${history.timelines.at(-1)?.id}`
   if (fork === 'unrelated') {
     return `is on ${current}, which does not continue timeline ${offset['timeline']} of ${stored}`
   }
-  if (fork !== undefined && delivered > fork) {
-    return `is on ${current}, which lacks the transactions from ${formatLsn(fork)} to ${stored}`
+  if (fork !== undefined && needed > fork) {
+    return `is on ${current}, which lacks the transactions from ${formatLsn(fork)} to ${subject}`
   }
   const shared = min(lsn, fork ?? lsn)
   if (confirmed > shared) {

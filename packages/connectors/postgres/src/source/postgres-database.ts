@@ -23,7 +23,7 @@ import { Catalog } from './catalog.ts'
 import { ChangeReader } from './change-log.ts'
 import { PostgresChunkSession } from './chunk-session.ts'
 import { findMissingCommit, readHistory } from './history-queries.ts'
-import { positionAt, type Resumption, resume } from './log-history.ts'
+import { afterSnapshot, positionAt, type Resumption, resume } from './log-history.ts'
 import { formatLsn, lsnOf, parseLsn } from './lsn.ts'
 import { preparePublication } from './publication.ts'
 import { ReplicationStream } from './replication-stream.ts'
@@ -61,6 +61,8 @@ export class PostgresDatabase implements ChangeSource<string> {
   readonly #client: Client
   readonly #catalog: Catalog
   readonly #slotName: string
+  /** The stored position in this server's history, once `findGap` has found it there. */
+  #resumed: SourcePosition | undefined
 
   static async connect(context: SourceContext): Promise<PostgresDatabase> {
     const client = await openSession(context)
@@ -99,10 +101,12 @@ export class PostgresDatabase implements ChangeSource<string> {
       if (resumption instanceof ConnectError) return resumption
       if (resumption.expected.length > 0) await this.#waitForSlot(this.#context.signal)
       const missing = await findMissingCommit(this.#context, session, resumption.expected)
-      const commit = missing && `the delivered transaction at ${formatLsn(missing.lsn)}`
-      return commit === undefined
-        ? undefined
-        : this.#gap(`belongs to a restored or promoted server, whose log lacks ${commit}`)
+      if (missing !== undefined) {
+        const commit = `the delivered transaction at ${formatLsn(missing.lsn)}`
+        return this.#gap(`belongs to a restored or promoted server, whose log lacks ${commit}`)
+      }
+      this.#resumed = resumption.position
+      return undefined
     } finally {
       disconnect(session)
     }
@@ -155,6 +159,10 @@ export class PostgresDatabase implements ChangeSource<string> {
       disconnect(reader)
     }
     return { position: positionAt(history, lsn), tables, monitor, release }
+  }
+
+  withSnapshot(offset: SourcePosition, snapshot: SourcePosition): SourcePosition {
+    return afterSnapshot(offset, this.#resumed, lsnOf(snapshot))
   }
 
   async listTables(): Promise<string[]> {

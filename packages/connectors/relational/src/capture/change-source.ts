@@ -31,6 +31,11 @@ export interface ChangeSource<Raw> {
   /** Where to start without a snapshot. */
   initialPosition(): Promise<SourcePosition>
   snapshot(): Promise<Snapshot<Raw>>
+  /**
+   * Returns the offset that continues the log from `offset` after the rows of a later snapshot are
+   * sent. `findGap` must then also report a server that lacks those rows.
+   */
+  withSnapshot?(offset: SourcePosition, snapshot: SourcePosition): SourcePosition
   /** The names that the tables of the catalog have in events. */
   listTables(): Promise<readonly string[]>
   openLog(state: LogState): Promise<ChangeLog>
