@@ -43,7 +43,7 @@ export function hidingScenarios({
       const namespace = kind === 'MySql' ? '$db' : 'public'
       const exclusions = tables.map((table) => `${namespace}.${table}.ssn`)
       await using copy = await startSource(kind, tables.map(create).join(''), {
-        'column.exclude.list': [...exclusions, `${namespace}.later.n`].join(),
+        'column.exclude.list': [...exclusions, `(${namespace}.later.n)`].join(),
       })
       const { source, topicOf } = copy
       const call = (line: string, body?: unknown) =>
@@ -74,8 +74,8 @@ export function hidingScenarios({
     },
   )
 
-  it('an exclusion without effect stops the tables that it may mean', async () => {
-    const tables = ['other', 'people', 'typo', 'users', 'keyed', 'schemaless']
+  it('an exclusion without effect stops the table that it names', async () => {
+    const tables = ['other', 'typo', 'keyed']
     await using copy = await startSource(
       'Postgres',
       `${tables.map(create).join('')}
@@ -83,16 +83,44 @@ export function hidingScenarios({
       CREATE TABLE part PARTITION OF parted DEFAULT; INSERT INTO parted VALUES (1, '${secret}')`,
       {
         'column.exclude.list': [
-          'prod.people.ssn,public.typo.snn,public.user.ssn,public.keyed.id,schemaless\\.(ssn|dob)',
-          'PUBLIC.PARTED.SSN,public.later.ssn,public.other.(dob),.*\\.password',
+          'public.typo.snn,public.keyed.id,PUBLIC.PARTED.SSN',
+          '(public.later.ssn),(public.other.dob),(.*\\.password)',
         ].join(),
       },
     )
     const { source, topicOf } = copy
-    await expectSetAside(source.name, 'keyed', 'people', 'schemaless', 'typo', 'users')
+    await expectSetAside(source.name, 'keyed', 'typo')
     await cluster().waitForValues(topicOf('other'), 1)
     await cluster().waitForValues(topicOf('part'), 1)
     expect(await textOf(topicOf('part'))).not.toContain(secret)
     for (const table of tables.slice(1)) expect(await textOf(topicOf(table))).toBe('')
   })
+
+  it.each([
+    ['Postgres', 'before'],
+    ['Postgres', 'after'],
+    ['MySql', 'before'],
+    ['MySql', 'after'],
+  ] as const)(
+    'a misspelled wildcard exclusion fails a %s source whose table is created %s its start',
+    async (kind, time) => {
+      await using copy = await startSource(kind, time === 'before' ? create('users') : 'SELECT 1', {
+        'column.exclude.list': '.*\\.snn',
+      })
+      const { source, topicOf } = copy
+      const path = `/connectors/${source.name}`
+      if (time === 'after') {
+        await until(async () => {
+          const offsets = JSON.stringify(await cluster().call(`GET ${path}/offsets`))
+          expect(offsets).toMatch(/^(?!.*"snapshot").*"server"/)
+        })
+        await source.sql(create('users'))
+      }
+      await cluster().waitForState(source.name, 'FAILED')
+      expect((await cluster().tasks(source.name))[0]?.trace).toContain('matches no captured column')
+      await cluster().call(`PATCH ${path}/config`, { 'column.exclude.list': '.*\\.ssn' })
+      await cluster().waitForValues(topicOf('users'), 1)
+      expect(await textOf(topicOf('users'))).not.toContain(secret)
+    },
+  )
 }

@@ -208,8 +208,8 @@ export function binlogScenarios(createDatabase: () => Promise<TestDatabase>): vo
     const warnings: unknown[] = []
     const warn = (_: string, fields: unknown) => warnings.push(fields)
     const logger = { warn, info() {} } as unknown as Logger
-    const filters = { 'table.include.list': '.*\\.t,t', 'column.exclude.list': '.*\\.n,.*\\.m' }
+    const filters = { 'table.include.list': '.*\\.t,t', 'column.exclude.list': '.*\\.n,(.*\\.m)' }
     await readSnapshot(db.source(filters, { logger }))
-    expect(warnings).toMatchObject([{ pattern: 't' }, { pattern: '.*\\.m' }])
+    expect(warnings).toMatchObject([{ pattern: 't' }, { pattern: '(.*\\.m)' }])
   })
 }

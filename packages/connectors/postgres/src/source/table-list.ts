@@ -1,6 +1,7 @@
 /** Which tables are captured, and under which names. */
 import type { TableProblem } from '@naru/connect-api'
 import {
+  anchored,
   isSignalTable,
   isSinkTable,
   literalNames,
@@ -160,7 +161,15 @@ export function reportFilters(context: SourceContext, tables: readonly ListedTab
   const filtered = tables.map(({ oid, schema: namespace, name, columns }) => {
     return { namespace, name, columns, isCaptured: direct.has(oid) || above.has(oid) }
   })
-  return reportUnmatchedFilters(context, 'schema', filtered)
+  // An included table that is not published yet has a problem of its own, and is no typo.
+  const filter = tableFilter(context.config)
+  const included = tables
+    .filter((table) => filter(table, table.ancestors))
+    .flatMap((table) => table.columns.map((column) => `${qualifiedName(table)}.${column}`))
+  return reportUnmatchedFilters(context, 'schema', filtered).filter((pattern) => {
+    const expression = anchored(pattern)
+    return !included.some((column) => expression.test(column))
+  })
 }
 
 /** The tables with rows that the filters include, and whose changes the log does not deliver. */

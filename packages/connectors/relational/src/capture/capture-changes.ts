@@ -44,7 +44,7 @@ export async function* captureChanges<Raw, Context extends CaptureContext>(
     const source = await abortable(connect(context), context.signal)
     const serverMs = await abortable(source.now(), context.signal)
     const versions = new TableVersions(context, Math.max(0, serverMs - context.clock.now()))
-    await versions.open(source.unmatchedExclusions ?? [])
+    await abortable(versions.open(source), context.signal)
     const health = new TableHealth(context, versions, await context.offset(partitionOf(context)))
     const reconnect: Reconnect<Raw> = (own) => connect({ ...context, ...own })
     const offset = yield* prepare(context, { source, reconnect }, { versions, health }, explain)

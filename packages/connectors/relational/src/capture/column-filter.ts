@@ -1,4 +1,4 @@
-/** `column.include.list` and `column.exclude.list`, and what their patterns may have meant. */
+/** `column.include.list` and `column.exclude.list`, and what their patterns spell out. */
 import { splitPatterns } from '@naru/patterns'
 import { anchored } from './filters.ts'
 
@@ -79,29 +79,4 @@ export class ColumnFilter {
         : [],
     )
   }
-
-  /**
-   * Whether an exclusion would match the column, but for its schema or a slip in its table's name.
-   */
-  mayMean(text: string, table: string, column: string): boolean {
-    const { whole, qualifiers } = this.#excluded.find((it) => it.text === text) as Pattern
-    const name = table.slice(table.indexOf('.') + 1).toLowerCase()
-    const written = qualifiers.at(-1)
-    if (written === undefined) return whole.test(column) || whole.test(`${name}.${column}`)
-    return isSlip(written, name) && whole.test([...qualifiers, column].join('.'))
-  }
-}
-
-/**
- * Whether two names are equal but for up to two adjacent characters. Numbered tables, such as
- * `shard1` and `shard2`, and very short names are alike on purpose.
- */
-function isSlip(a: string, b: string): boolean {
-  if (a === b) return true
-  const shorter = Math.min(a.length, b.length)
-  let [start, end] = [0, 0]
-  while (start < shorter && a[start] === b[start]) start++
-  while (start + end < shorter && a.at(-1 - end) === b.at(-1 - end)) end++
-  const parts = [a, b].map((name) => name.slice(start, name.length - end))
-  return shorter > 3 && parts.every(({ length }) => length <= 2) && !/\d/.test(parts.join(''))
 }

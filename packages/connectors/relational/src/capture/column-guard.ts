@@ -1,8 +1,8 @@
-import type { SourceOffset } from '@naru/connect-api'
 import { type CaptureConfig, isSignalTable } from './capture-config.ts'
 import { ColumnFilter } from './column-filter.ts'
 import { afterReassignment, type Hiding, noHiding, reviewColumns } from './hidden-columns.ts'
 import type { TableShape, TableState } from './table-state.ts'
+import { UnmatchedExclusions } from './unmatched-exclusions.ts'
 
 /** What DDL has done to names, for a database whose tables and columns have no ids. */
 export interface Renaming {
@@ -14,20 +14,23 @@ export interface Renaming {
 
 /** Applies hidden-columns.ts to the tables of one run of a task. */
 export class ColumnGuard {
-  /** The exclusions that matched no captured column when the task started. */
-  unmatched: readonly string[] = []
+  readonly unmatched: UnmatchedExclusions
   readonly #config: CaptureConfig
   /** By table id, the last name under which the table had no problem. */
   readonly #names = new Map<number, string>()
 
   constructor(config: CaptureConfig) {
     this.#config = config
+    this.unmatched = new UnmatchedExclusions(ColumnFilter.of(config))
   }
 
-  /** Learns the name of a table that may have been renamed while the task did not run. */
-  remember(table: string, offset: SourceOffset['offset']): void {
-    const { tableId }: Partial<Hiding> = JSON.parse(String(offset?.['hiding'] ?? '{}'))
-    if (tableId === undefined || (offset?.['dropped'] && this.#names.has(tableId))) return
+  /** Learns the stored state of a table, which may have been renamed while the task did not run. */
+  remember(state: TableState): void {
+    const { table, hiding, shape, isDropped } = state
+    const columns = hiding?.columns?.map(({ name }) => name) ?? []
+    this.unmatched.onColumns(table, [...namesIn(shape), ...columns, ...(hiding?.lost ?? [])])
+    const tableId = hiding?.tableId
+    if (tableId === undefined || (isDropped && this.#names.has(tableId))) return
     this.#names.set(tableId, table)
   }
 
@@ -51,8 +54,8 @@ export class ColumnGuard {
     const before = isNews ? { ...stored, aliases: [...stored.aliases, alias] } : stored
     if (shape === undefined || layout === undefined) return { shape, hiding: before }
     const earlier = namesIn(previous?.shape)
-    const { unmatched } = this
-    const { hiding, problem } = reviewColumns(before, { filter, table, layout, earlier, unmatched })
+    this.unmatched.onTable(table, layout)
+    const { hiding, problem } = reviewColumns(before, { filter, table, layout, earlier })
     if (problem !== undefined && shape.problem === undefined)
       return { shape: { ...shape, isReadable: false, problem }, hiding }
     if (layout.tableId !== undefined) this.#names.set(layout.tableId, table)

@@ -46,8 +46,8 @@ export interface FilteredTable {
 
 /**
  * Logs `filter-unmatched` for each pattern that has no effect, and `no-table-captured` if nothing
- * is left. Neither is an error, because the table may be created later. Returns those patterns of
- * `column.exclude.list`.
+ * is left. The table may be created later. Returns those patterns of `column.exclude.list`, about
+ * which unmatched-exclusions.ts decides.
  * @param level Names the include and exclude lists above the tables.
  * @param tables All tables that the user can see.
  */

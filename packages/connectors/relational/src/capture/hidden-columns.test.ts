@@ -6,7 +6,7 @@ import { type Hiding, type Layout, noHiding, reviewColumns } from './hidden-colu
 const filters = new Map<string, ColumnFilter>()
 
 /** Returns a function that describes the table `s.users`, and returns the column at fault. */
-function reviewer(unmatched: readonly string[] = []) {
+function reviewer() {
   let hiding: Hiding = noHiding
   const earlier: string[] = []
   return (list: string, columns: string | Layout, key = 'column.exclude.list') => {
@@ -16,7 +16,7 @@ function reviewer(unmatched: readonly string[] = []) {
       typeof columns === 'string'
         ? { columns: columns.split(' ').map((name) => ({ name })) }
         : columns
-    const result = reviewColumns(hiding, { filter, table: 's.users', layout, earlier, unmatched })
+    const result = reviewColumns(hiding, { filter, table: 's.users', layout, earlier })
     earlier.push(...layout.columns.map(({ name }) => name))
     hiding = JSON.parse(JSON.stringify(result.hiding))
     return result.problem && (result.problem.column ?? result.problem.reason)
@@ -92,22 +92,9 @@ it.each([
   },
 )
 
-it.each([
-  ['prod.users.ssn', 'ssn'],
-  ['db.s.users.ssn', 'ssn'],
-  ['s.user.ssn', 'ssn'],
-  ['s\\.usres\\.(ssn|dob)', 'ssn'],
-  ['users\\.ss.*', 'ssn'],
-  ['(users|people)\\.ssn', 'ssn'],
-  ['ssn|dob', 'ssn'],
-  ['s.users.snn', expect.stringContaining('has no such column')],
-  ['s.users.(dob)', undefined],
-  ['s.users2.ssn', undefined],
-  ['s.later.ssn', undefined],
-  ['audit\\..*', undefined],
-  ['.*\\.password', undefined],
-])('the unmatched exclusion %s blames %s', (pattern, expected) => {
-  expect(reviewer([pattern])(pattern, 'id ssn')).toEqual(expected)
+it('an exclusion that spells out a column which its table lacks stops that table', () => {
+  expect(reviewer()('s.users.snn', 'id ssn')).toContain('has no such column')
+  expect(reviewer()('(s.users.dob)', 'id ssn')).toBeUndefined()
 })
 
 it.each(['ssn', 'users.ssn', 's.t.c,users\\.ssn'])('rejects the exclusion %s', (list) => {

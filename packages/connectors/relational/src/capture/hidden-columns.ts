@@ -47,8 +47,6 @@ export interface Review {
   readonly layout: Layout
   /** The columns that the table has had at any earlier time. */
   readonly earlier: readonly string[]
-  /** The exclusions that matched no captured column when the task started. */
-  readonly unmatched: readonly string[]
 }
 
 const key = 'column.exclude.list'
@@ -92,8 +90,7 @@ export function reviewColumns(
   const problem =
     suspectProblem(review, suspects, missing) ??
     aliasProblem(review, aliases, visible) ??
-    misspellingProblem(review, [...names, ...before.lost, ...departed]) ??
-    unmatchedProblem(review, visible)
+    misspellingProblem(review, [...names, ...before.lost, ...departed])
   return { hiding: { tableId: layout.tableId, columns, lost, suspects, aliases }, problem }
 }
 
@@ -158,25 +155,9 @@ function misspellingProblem(
   return (
     wrong && {
       reason: `${key} has ${wrong.text}, but ${table} has no such column`,
-      remedy: `Correct the name. For a column that will be added later, put it in parentheses: (${wrong.column})`,
+      remedy: `Correct the name. For a column that will be added later, put the pattern in parentheses: (${wrong.text})`,
     }
   )
-}
-
-function unmatchedProblem(
-  { filter, table, unmatched }: Review,
-  visible: readonly string[],
-): TableProblem | undefined {
-  for (const pattern of unmatched) {
-    const column = visible.find((name) => filter.mayMean(pattern, table, name))
-    if (column === undefined) continue
-    return {
-      reason: `${key} has ${pattern}, which matches no captured column, and may mean ${table}.${column}`,
-      remedy: 'Correct or remove that pattern. It must match the whole qualified name.',
-      column,
-    }
-  }
-  return undefined
 }
 
 const unique = (names: readonly string[]): string[] => [...new Set(names)]

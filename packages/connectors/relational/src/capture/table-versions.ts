@@ -44,6 +44,11 @@ type Table = Pick<
 export type TableUpdate = TableChange &
   Renaming & { readonly facts?: unknown; readonly backlog?: Backlog | null }
 
+interface Catalog {
+  readonly unmatchedExclusions?: readonly string[]
+  listTables(): Promise<readonly string[]>
+}
+
 interface Entry {
   readonly state: TableState
   readonly facts: unknown
@@ -91,16 +96,21 @@ export class TableVersions {
     this.topics = new TableTopics(context.config)
   }
 
-  /** Learns what concerns other tables from every stored state, even of a table that is gone. */
-  async open(unmatchedExclusions: readonly string[] = []): Promise<void> {
+  /**
+   * Learns what concerns other tables from every stored state, even of a table that is gone.
+   * @throws ConnectError if an exclusion hides nothing (unmatched-exclusions.ts).
+   */
+  async open(catalog?: Catalog): Promise<void> {
     const { config, offsets } = this.#context
-    this.#guard.unmatched = unmatchedExclusions
+    this.#guard.unmatched.start(catalog?.unmatchedExclusions ?? [])
     for (const { partition, offset } of (await offsets?.()) ?? []) {
       const { server, table } = partition
       if (server !== config['topic.prefix'] || typeof table !== 'string' || !offset) continue
-      this.#guard.remember(table, offset)
-      this.topics.set(table, parseJson(offset['topic']))
+      const state = parseState(table, offset)
+      this.#guard.remember(state)
+      this.topics.set(table, state.topic)
     }
+    if (catalog) await this.#guard.unmatched.check(() => catalog.listTables())
   }
 
   get needsCommit(): boolean {
