@@ -54,6 +54,7 @@ export {
   withVersionOf,
 } from './capture/table-revision.ts'
 export type { TableChange, TableShape } from './capture/table-state.ts'
+export { inTopicOrder, TableTopics } from './capture/table-topics.ts'
 export {
   lacksRows,
   noVersions,

@@ -1,10 +1,11 @@
 /**
- * Creates a source's topics. That of a database table is compacted, because the table's unchanged
+ * Creates a source's topics. That of a table or a collection is compacted, because its unchanged
  * rows would otherwise expire. It keeps every change for as long as retention would have.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { NaruError, type Producer, type ProducerRecord } from '@naru/client'
 import { ConnectError, type ConnectRecord, type SourceOffset } from '@naru/connect-api'
+import { isLatestPerKey } from '@naru/connect-api/internal'
 import { isStruct, type Value } from '@naru/data'
 import type { SourcePlan } from '../config/planner.ts'
 import {
@@ -31,6 +32,8 @@ export class SourceTopics {
   readonly #producer: Pick<Producer, 'flush'>
   readonly #offsets: () => Promise<readonly SourceOffset[]>
   readonly #steps: readonly TransformStep[]
+  /** Whether a topic has whole documents of one collection. A router could merge collections. */
+  readonly #hasDocuments: boolean
   /** The topics, before any transform, of which a record has been examined. */
   readonly #observed = new Set<string>()
   /** By topic, whether each key stands for one row of one table. */
@@ -51,12 +54,16 @@ export class SourceTopics {
     this.#offsets = offsets
     const { host, plan } = run
     this.#steps = buildTransforms(plan.resolved, 'source', { classes: host.planner.plugins }).steps
+    this.#hasDocuments =
+      isLatestPerKey(plan.connector, plan.config) &&
+      !this.#steps.some(({ className }) => className.includes('Router'))
   }
 
   /** Call this with the source's records, before they are encoded. */
   async observe(records: readonly ConnectRecord[]): Promise<void> {
     const { host, plan } = this.#run
-    if (!plan.connector.tablesIn || !host.config['topic.creation.enable']) return
+    if (!host.config['topic.creation.enable']) return
+    if (!plan.connector.tablesIn && !this.#hasDocuments) return
     for (const original of records) {
       if (this.#observed.has(original.topic)) continue
       const record = { ...original, key: truncationKeyOf(original) ?? original.key }
@@ -68,7 +75,9 @@ export class SourceTopics {
       const key = leavesOf(record.key.value)
       const keepsKey =
         record.key.value !== null && isDeepStrictEqual(leavesOf(routed.key.value), key)
-      const isRowKeyed = isRow && keepsKey && (await this.#hasOneKeyedTable(routed.topic))
+      const isRowKeyed = this.#hasDocuments
+        ? keepsKey && routed.topic === record.topic
+        : isRow && keepsKey && (await this.#hasOneKeyedTable(routed.topic))
       this.#isRowKeyed.set(routed.topic, isRowKeyed)
     }
   }

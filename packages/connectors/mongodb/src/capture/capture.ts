@@ -40,6 +40,11 @@ export interface EventBatch {
   readonly position: Position | undefined
 }
 
+/** The captured collections that exist at a task's start. None if the user may not list them. */
+export interface Listing {
+  readonly collections: readonly Namespace[]
+}
+
 export const fetchOptions = ({ fetchSize }: Capture) =>
   fetchSize === 0 ? {} : { batchSize: fetchSize }
 

@@ -133,6 +133,13 @@ export function clientOptionsOf(config: CdcConfig): MongoClientOptions {
 export const copiesExisting = (config: CdcConfig): boolean =>
   !['no_data', 'schema_only', 'never'].includes(config['snapshot.mode'])
 
+/** A post-image is missing wherever its collection does not record one. */
+export const hasWholeDocuments = (config: CdcConfig): boolean =>
+  config['capture.mode'].includes('update_full') &&
+  config['capture.mode.full.update.type'] === 'lookup' &&
+  parsePipeline(config['cursor.pipeline']).length === 0 &&
+  !config['skipped.operations'].includes('d')
+
 export function scopeOf(config: CdcConfig): Namespace {
   const [db = '', ...rest] = config['capture.target'].split('.')
   return config['capture.scope'] === 'deployment'

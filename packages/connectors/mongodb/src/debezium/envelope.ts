@@ -19,6 +19,7 @@ import {
 } from '@naru/relational'
 import type { RawDocument } from '../bson/raw-document.ts'
 import { type Namespace, nameOf, namespaceOf } from '../capture/capture.ts'
+import type { CollectionTopics } from '../capture/collection-topics.ts'
 import { exclusionCheck } from '../capture/pipeline-exclusions.ts'
 import type { CdcConfig } from './config.ts'
 import type { FieldGuard, Images } from './field-guard.ts'
@@ -87,12 +88,19 @@ export class Envelopes {
   readonly #config: CdcConfig
   readonly #clock: Clock
   readonly #guard: FieldGuard
+  readonly #topics: Pick<CollectionTopics, 'topicOf'>
   readonly #checkPipeline: (event: RawDocument) => void
   readonly #rulesOf: ReturnType<typeof parseFieldRules>
   /** Converters compile a schema once per object. */
   readonly #collections = new Map<string, CapturedCollection>()
 
-  constructor(config: CdcConfig, clock: Clock, guard: FieldGuard) {
+  constructor(
+    config: CdcConfig,
+    clock: Clock,
+    guard: FieldGuard,
+    topics: Pick<CollectionTopics, 'topicOf'>,
+  ) {
+    this.#topics = topics
     this.#guard = guard
     this.#checkPipeline = exclusionCheck({
       hint: 'Remove it with field.exclude.list instead, which also applies to updates and copies',
@@ -175,7 +183,7 @@ export class Envelopes {
     const mode = this.#config['schema.name.adjustment.mode']
     const name = topic.replace(/[^.]+/g, (part) => adjustName(part, mode))
     const collection = {
-      topic,
+      topic: this.#topics.topicOf(ns),
       keySchema: struct(`${name}.Key`, { id: string }),
       valueSchema: struct(`${name}.Envelope`, envelopeFields),
       rules: this.#rulesOf(ns),

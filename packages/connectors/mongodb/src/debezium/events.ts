@@ -6,6 +6,7 @@ import { parsePipeline } from '../bson/pipeline.ts'
 import {
   type Capture,
   type EventBatch,
+  type Listing,
   type Namespace,
   nameOf,
   nextClusterTime,
@@ -32,7 +33,7 @@ export async function* readEvents(
   client: MongoClient,
   stored: Position | undefined,
   guard: FieldGuard,
-): AsyncGenerator<PhasedBatch> {
+): AsyncGenerator<PhasedBatch | Listing> {
   const { config, logger, signal } = context
   const mode = config['snapshot.mode']
   const filter = new CollectionFilter(config)
@@ -40,6 +41,7 @@ export async function* readEvents(
   const collections = await tryListCollections(capture)
   if (collections !== undefined) filter.reportUnmatched(logger, collections)
   guard.start(collections)
+  yield { collections: collections?.filter((ns) => filter.includes(ns)) ?? [] }
   const copy = (from: CopyPosition, selects = (_: Namespace) => true) => {
     const isCopied = (ns: Namespace) => filter.isCopied(ns) && selects(ns)
     return readCopy({ ...capture, fetchSize: config['snapshot.fetch.size'] }, isCopied, from)

@@ -1,23 +1,26 @@
 import { defineSource, type SourceOffset, type SourceTaskContext } from '@naru/connect-api'
+import { latestPerKey } from '@naru/connect-api/internal'
 import { compilePattern } from '@naru/patterns'
 import type { Document, MongoClient } from 'mongodb'
 import { parsePipeline } from '../bson/pipeline.ts'
 import {
   type Capture,
   type EventBatch,
+  type Listing,
   type Namespace,
   nameOf,
   nextClusterTime,
   tryListCollections,
 } from '../capture/capture.ts'
 import { followChanges } from '../capture/change-stream.ts'
+import { CollectionTopics } from '../capture/collection-topics.ts'
 import { copyExisting, isResumable } from '../capture/copy.ts'
 import { pipelineChangeOf } from '../capture/pipeline-change.ts'
 import { type CopyPosition, fromOffset, type Position, toOffset } from '../capture/position.ts'
 import { recordsOf } from '../capture/records.ts'
 import { connect, toConnectError } from '../client.ts'
 import { copiesExisting, keys, parseStartTime, type SourceConfig, validate } from './config.ts'
-import { eventMapper } from './records.ts'
+import { eventMapper, hasWholeDocuments, topicNaming } from './records.ts'
 
 type Context = SourceTaskContext<typeof keys>
 
@@ -34,15 +37,23 @@ export const mongoSource = defineSource({
   keys,
   validate,
   copiesWithoutDeletes: copiesExisting,
+  ...latestPerKey(hasWholeDocuments),
   supportsExactlyOnce: (config) => !copiesExisting(config) || isResumable(copyStagesOf(config)),
 
   async *read(context) {
     const { config, signal } = context
     const partition = { ns: partitionNameOf(config) }
-    const map = eventMapper(config)
     try {
       const stored = fromOffset(await context.offset(partition))
-      for await (const { events, position, also = [] } of readEvents(context, stored)) {
+      const topics = await CollectionTopics.open(context, topicNaming(config, partition.ns))
+      const map = eventMapper(config, topics)
+      for await (const batch of readEvents(context, stored)) {
+        if ('collections' in batch) {
+          yield* topics.claimExisting(batch.collections, stored !== undefined)
+          continue
+        }
+        const { events, position, also = [] } = batch
+        yield* topics.claimFor(events)
         yield {
           records: recordsOf(context, events, map),
           offsets: position && [{ partition, offset: toOffset(position) }, ...also],
@@ -57,13 +68,15 @@ export const mongoSource = defineSource({
 async function* readEvents(
   context: Context,
   stored: Position | undefined,
-): AsyncGenerator<EventBatch & { readonly also?: readonly SourceOffset[] }> {
+): AsyncGenerator<(EventBatch & { readonly also?: readonly SourceOffset[] }) | Listing> {
   const { config, signal } = context
   const capture = captureOf(await connect(context, config['connection.uri']), config)
   const start = stored ?? (await initialPosition(capture.client, config))
   const regex = compilePattern(config['startup.mode.copy.existing.namespace.regex'])
   const isCopied = (ns: Namespace) => regex.matcher(nameOf(ns)).find()
-  await reportUnmatched(context, capture, isCopied)
+  const collections = await tryListCollections(capture)
+  if (collections !== undefined) reportUnmatched(context, collections, isCopied)
+  yield { collections: collections ?? [] }
   const copy = (from: CopyPosition, selection: readonly Document[] = []) => {
     const stagesOf = (ns: Namespace) => (isCopied(ns) ? copyStagesOf(config) : undefined)
     return copyExisting(capture, { stagesOf, pipeline: [...selection, ...capture.pipeline] }, from)
@@ -110,13 +123,12 @@ async function initialPosition(client: MongoClient, config: SourceConfig): Promi
 }
 
 /** A name that matches nothing is no error, because its collection may be created later. */
-async function reportUnmatched(
+function reportUnmatched(
   { config, logger }: Context,
-  capture: Capture,
+  collections: readonly Namespace[],
   isCopied: (ns: Namespace) => boolean,
-): Promise<void> {
-  const collections = await tryListCollections(capture)
-  if (collections === undefined || collections.some(isCopied)) return
+): void {
+  if (collections.some(isCopied)) return
   const scopeKey = config.collection === '' ? 'database' : 'collection'
   const key = collections.length === 0 ? scopeKey : 'startup.mode.copy.existing.namespace.regex'
   logger.warn('filter-unmatched', { key, pattern: config[key] })

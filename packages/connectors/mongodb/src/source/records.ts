@@ -1,14 +1,15 @@
 import { type DataSchema, nullData, type SchemaAndValue } from '@naru/data'
 import { schemaCache, stringifyExtendedJson } from '@naru/data/internal'
+import { parsePipeline } from '../bson/pipeline.ts'
 import type { RawDocument } from '../bson/raw-document.ts'
 import { namespaceOf } from '../capture/capture.ts'
+import type { CollectionTopics, TopicNaming } from '../capture/collection-topics.ts'
 import { exclusionCheck } from '../capture/pipeline-exclusions.ts'
 import type { EventMapper } from '../capture/records.ts'
 import { copiesExisting, parseNamespaceMap, type SourceConfig } from './config.ts'
 import { jsonForms, withSchema } from './formats.ts'
 
-export function eventMapper(config: SourceConfig): EventMapper {
-  const topicOf = topicMapper(config)
+export function eventMapper(config: SourceConfig, topics: CollectionTopics): EventMapper {
   const encodeKey = encoder(config['output.format.key'], config)
   const encodeValue = encoder(config['output.format.value'], config)
   const hasTombstones = config['publish.full.document.only.tombstone.on.delete']
@@ -25,17 +26,17 @@ export function eventMapper(config: SourceConfig): EventMapper {
     if (document === undefined && !isTombstone)
       return 'publish.full.document.only is set, and the event has no document'
     const documentKey = config['change.stream.document.key.as.key'] && event.document('documentKey')
-    const { db, coll } = namespaceOf(event) ?? { db: config.database, coll: config.collection }
+    const ns = namespaceOf(event) ?? { db: config.database, coll: config.collection }
     const key = encodeKey(documentKey || event.pick('_id'))
     const value = isTombstone || document === undefined ? nullData : encodeValue(document)
-    return [{ topic: topicOf(db, coll), key, value }]
+    return [{ topic: topics.topicOf(ns), key, value }]
   }
 }
 
-function topicMapper(config: SourceConfig): (database: string, collection: string) => string {
+export function topicNaming(config: SourceConfig, id: string): TopicNaming {
   const names = parseNamespaceMap(config['topic.namespace.map'])
   const join = (...parts: string[]) => parts.filter(Boolean).join(config['topic.separator'])
-  return (database, collection) => {
+  const topicOf: TopicNaming['topicOf'] = ({ db: database, coll: collection }) => {
     if (database === '') throw new Error('the event has no ns, from which the topic is derived')
     const renamed = names.get(database)
     const name =
@@ -44,6 +45,23 @@ function topicMapper(config: SourceConfig): (database: string, collection: strin
       join(renamed ?? database, collection)
     return join(config['topic.prefix'], name, config['topic.suffix'])
   }
+  const isChosen: TopicNaming['isChosen'] = ({ db, coll }) =>
+    [`${db}.${coll}`, db, '*'].some((name) => names.has(name))
+  return { id, delimiter: config['topic.separator'], topicOf, isChosen }
+}
+
+/** Whether a topic has one collection, and the last record of a key has its document or delete. */
+export function hasWholeDocuments(config: SourceConfig): boolean {
+  const mode = config['change.stream.full.document']
+  const isWhole = config['publish.full.document.only']
+    ? config['publish.full.document.only.tombstone.on.delete'] && mode !== 'whenAvailable'
+    : mode === 'updateLookup' || mode === 'required'
+  return (
+    isWhole &&
+    config['change.stream.document.key.as.key'] &&
+    parsePipeline(config.pipeline).length === 0 &&
+    parseNamespaceMap(config['topic.namespace.map']).size === 0
+  )
 }
 
 const stringSchema: DataSchema = { type: 'string' }

@@ -5,21 +5,20 @@
  */
 import { createHash } from 'node:crypto'
 import type { ConnectRecord } from '@naru/connect-api'
-import type { CaptureConfig } from './capture-config.ts'
-import { changeTopic } from './names.ts'
 import { revisionOf } from './table-revision.ts'
 
 const maxTopicLength = 249
 
 export class TableTopics {
-  readonly #config: CaptureConfig
+  readonly #topicOf: (table: string) => string
   /** By a topic's name as the broker compares it, the tables that have it without a hash. */
   readonly #holders = new Map<string, Set<string>>()
   /** By the topic that they would have had, the topics of the other tables. */
   readonly #moved = new Map<string, Map<string, string>>()
 
-  constructor(config: CaptureConfig) {
-    this.#config = config
+  /** `topicOf` returns a table's topic without a hash. */
+  constructor(topicOf: (table: string) => string) {
+    this.#topicOf = topicOf
   }
 
   /** Notes the topic of a table. Undefined is the one without a hash. */
@@ -27,7 +26,7 @@ export class TableTopics {
     if (topic === undefined) this.#holdersOf(table).add(table)
     else {
       this.#holdersOf(table).delete(table)
-      this.#moved.getOrInsert(changeTopic(this.#config, table), new Map()).set(table, topic)
+      this.#moved.getOrInsert(this.#topicOf(table), new Map()).set(table, topic)
     }
   }
 
@@ -41,14 +40,14 @@ export class TableTopics {
   /** Gives the table a topic with a hash, and returns that. */
   move(table: string): string {
     const hash = createHash('sha256').update(table).digest('hex').slice(0, 8)
-    const topic = `${changeTopic(this.#config, table).slice(0, maxTopicLength - 9)}-${hash}`
+    const topic = `${this.#topicOf(table).slice(0, maxTopicLength - 9)}-${hash}`
     this.set(table, topic)
     return topic
   }
 
   /** Undefined unless the table's topic has a hash. */
   movedTo(table: string): string | undefined {
-    return this.#moved.get(changeTopic(this.#config, table))?.get(table)
+    return this.#moved.get(this.#topicOf(table))?.get(table)
   }
 
   /** Sends the events of the tables with a hash to their topics. */
@@ -61,7 +60,7 @@ export class TableTopics {
   }
 
   #holdersOf(table: string): Set<string> {
-    const normalized = changeTopic(this.#config, table).replaceAll('.', '_')
+    const normalized = this.#topicOf(table).replaceAll('.', '_')
     return this.#holders.getOrInsert(normalized, new Set())
   }
 }

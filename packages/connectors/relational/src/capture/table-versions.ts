@@ -93,7 +93,7 @@ export class TableVersions {
     this.#lagMs = lagMs
     this.#context = context
     this.#guard = new ColumnGuard(context.config)
-    this.topics = new TableTopics(context.config)
+    this.topics = new TableTopics((table) => changeTopic(context.config, table))
   }
 
   /**
