@@ -24,7 +24,7 @@ let primary: Postgres
 let db: TestDatabase
 /** The servers that have the primary's files as of row 1, and then write their own rows. */
 const forks = new Map<string, Postgres>()
-/** The offsets after WAL of another table only, after a snapshot with row 2, and after its commit. */
+/** The offsets after WAL of another table only, a snapshot with row 2, and row 2's commit. */
 const offsets = new Map<string, SourcePosition>()
 
 async function sql({ connection }: Postgres, text: string) {

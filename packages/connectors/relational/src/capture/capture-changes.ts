@@ -26,6 +26,11 @@ import { inTopicOrder } from './table-topics.ts'
 import { allowsReload, parseState, TableVersions } from './table-versions.ts'
 import { TransactionMetadata } from './transaction-metadata.ts'
 
+interface Database<Raw> {
+  readonly source: ChangeSource<Raw>
+  readonly reconnect: Reconnect<Raw>
+}
+
 interface Tables {
   readonly versions: TableVersions
   readonly health: TableHealth
@@ -70,7 +75,7 @@ function offsetsOf(
 /** Takes a snapshot if one is due, and returns the offset to stream from. */
 async function* prepare<Raw>(
   context: CaptureContext,
-  { source, reconnect }: { source: ChangeSource<Raw>; reconnect: Reconnect<Raw> },
+  { source, reconnect }: Database<Raw>,
   { versions, health }: Tables,
   explain: (error: unknown) => unknown,
 ): AsyncGenerator<SourceBatch, SourcePosition> {
@@ -97,18 +102,7 @@ async function* prepare<Raw>(
     await endAbandonedLoads(context, versions, new Set(names))
     if (!takesSnapshots(config) || versions.needsCommit) yield* commit(context, offset, versions)
     if (added.hasNewFilters) yield* commit(context, offset, added)
-    const due = dueBacklogs(context, versions)
-    if (due.size > 0) {
-      const snapshot = await abortable(source.snapshot(), signal)
-      offset = source.withSnapshot?.(offset, snapshot.position) ?? offset
-      yield* commit(context, offset)
-      const outboxes = snapshot.tables.filter(({ table }) => due.has(table.name))
-      const tables = withoutLoggedMessages(context, reconnect, offset, outboxes)
-      yield* sendBacklogs(context, { ...snapshot, tables }, versions)
-      for (const table of due) versions.update(table, { backlog: null })
-    }
-    if (versions.needsCommit) yield* commit(context, offset, versions)
-    return offset
+    return yield* catchUpOutboxes(context, { source, reconnect }, versions, offset)
   }
 
   context.reportProgress?.(context.clock.now())
@@ -149,6 +143,28 @@ async function* prepare<Raw>(
   yield* commit(context, { ...offset, ...health.offset }, versions)
   health.report()
   logger.info('snapshot-completed')
+  return offset
+}
+
+/** Sends the messages that the log lacks (outboxes.ts), and returns the offset to stream from. */
+async function* catchUpOutboxes<Raw>(
+  context: CaptureContext,
+  { source, reconnect }: Database<Raw>,
+  versions: TableVersions,
+  start: SourcePosition,
+): AsyncGenerator<SourceBatch, SourcePosition> {
+  let offset = start
+  const due = dueBacklogs(context, versions)
+  if (due.size > 0) {
+    const snapshot = await abortable(source.snapshot(), context.signal)
+    offset = source.withSnapshot?.(offset, snapshot.position) ?? offset
+    yield* commit(context, offset)
+    const outboxes = snapshot.tables.filter(({ table }) => due.has(table.name))
+    const tables = withoutLoggedMessages(context, reconnect, offset, outboxes)
+    yield* sendBacklogs(context, { ...snapshot, tables }, versions)
+    for (const table of due) versions.update(table, { backlog: null })
+  }
+  if (versions.needsCommit) yield* commit(context, offset, versions)
   return offset
 }
 
