@@ -25,8 +25,8 @@ beforeAll(() => Promise.all(installers.map((install) => install())))
 /** A short round can exceed the usual timeout on a busy machine. */
 vi.setConfig({ testTimeout: isExtended ? 1_800_000 : 600_000 })
 
-/** The features whose known faults docs/internals/TESTING.md lists. */
-const excluded = /endangered column under a transform|outbox added to the filter/
+/** The feature whose known fault docs/internals/TESTING.md describes. */
+const excluded = /endangered column under a transform/
 
 function seedsOf(counts: { short: number; extended: number }): number[] {
   const length = Math.min(roundCount(counts), seedsPerRound)

@@ -103,6 +103,20 @@ export function outboxScenarios({ cluster, startSource, until }: Harness) {
     await relay.expectMessages('textbox', 1, 2)
   })
 
+  it('an outbox whose key has no order still fails once its messages are deleted', async () => {
+    await using relay = await start('Postgres', create('textbox', 'text') + send('textbox', 2, 1))
+    const { sql, name } = relay.source
+    await relay.expectFailure('no integer key gives their order')
+    await cluster().call(`PUT /connectors/${name}/stop`)
+    await until(async () => expect(await cluster().tasks(name)).toEqual([]))
+    await sql(`DELETE FROM textbox; ${send('textbox', 3)}`)
+    await cluster().call(`PUT /connectors/${name}/resume`)
+    await relay.expectFailure('no integer key gives their order')
+    expect(await relay.received('textbox')).toEqual([])
+    await relay.patch({ 'snapshot.mode': 'no_data' })
+    await relay.expectMessages('textbox', 3)
+  })
+
   it('a new outbox fails the task only if it was written before it was published', async () => {
     await using relay = await start('Postgres', create('firstbox') + send('firstbox', 1), {
       'snapshot.mode': 'no_data',

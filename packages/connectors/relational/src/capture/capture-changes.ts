@@ -16,7 +16,7 @@ import { LogCursor } from './log-cursor.ts'
 import { reportingProgress } from './log-progress.ts'
 import { type Reconnect, withoutLoggedMessages } from './logged-messages.ts'
 import { dueBacklogs, sendBacklogs } from './outbox-backlogs.ts'
-import { lateOutboxError, requireOrder } from './outboxes.ts'
+import { inKnownOrder, lateOutboxError, requireOrder, unorderedError } from './outboxes.ts'
 import { overrideOf } from './select-overrides.ts'
 import { type SnapshotTable, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables } from './snapshot-locks.ts'
@@ -122,11 +122,12 @@ async function* prepare<Raw>(
   const unfinished = { ...offset, snapshot: isAfterGap ? 'after_gap' : true }
   yield* commit(context, unfinished, versions)
   if (added.hasNewFilters) yield* commit(context, unfinished, added)
+  const ordered = yield* checkOrder(context, versions, unfinished, sent)
   logger.info('snapshot-started', { tables: snapshot.tables.length })
   if (snapshot.schemaChanges?.length) yield { records: snapshot.schemaChanges }
   health.report({ isSnapshot: true })
   const unread = new Set<string>()
-  const tables = interruptibleTables(context, requireOrder(context, sent), snapshot.monitor, unread)
+  const tables = interruptibleTables(context, ordered, snapshot.monitor, unread)
   const onFailure = (name: string, cause: unknown) => {
     const error = explain(cause)
     if (!isPermanent(error) || !versions.onMissingRows(name, error)) throw cause
@@ -160,12 +161,33 @@ async function* catchUpOutboxes<Raw>(
     offset = source.withSnapshot?.(offset, snapshot.position) ?? offset
     yield* commit(context, offset)
     const outboxes = snapshot.tables.filter(({ table }) => due.has(table.name))
-    const tables = withoutLoggedMessages(context, reconnect, offset, outboxes)
+    for (const { table, facts } of outboxes) {
+      versions.update(table.name, { shape: table.shape, facts })
+      versions.stamp(table)
+    }
+    const unlogged = withoutLoggedMessages(context, reconnect, offset, outboxes)
+    const tables = yield* checkOrder(context, versions, offset, unlogged)
     yield* sendBacklogs(context, { ...snapshot, tables }, versions)
     for (const table of due) versions.update(table, { backlog: null })
   }
   if (versions.needsCommit) yield* commit(context, offset, versions)
   return offset
+}
+
+/** Returns the tables to send, or fails the task for good at an outbox in an unknown order. */
+async function* checkOrder<Raw>(
+  context: CaptureContext,
+  versions: TableVersions,
+  offset: SourcePosition,
+  tables: readonly SnapshotTable<Raw>[],
+): AsyncGenerator<SourceBatch, SnapshotTable<Raw>[]> {
+  const result = await abortable(inKnownOrder(context, tables), context.signal)
+  if (typeof result !== 'string') return result
+  // The snapshot of a late outbox needs the user's consent, which covers deleted rows.
+  if (versions.stateOf(result)?.backlog !== 'late')
+    versions.update(result, { backlog: 'unordered' })
+  yield* commit(context, offset, versions)
+  throw unorderedError(result)
 }
 
 /**
@@ -206,14 +228,16 @@ function isolated<Raw>(
  * as a load, which the caller must end once it has sent their rows.
  */
 async function versionSnapshot<Raw>(
-  { config }: CaptureContext,
+  context: CaptureContext,
   versions: TableVersions,
   tables: readonly SnapshotTable<Raw>[],
   { isAfterGap, startsLog }: { isAfterGap: boolean; startsLog: boolean },
 ): Promise<string[]> {
+  const { config } = context
   const loads: string[] = []
   for (const name of inTopicOrder(tables.map(({ table }) => table.name))) await versions.load(name)
   for (const [name, parts] of Map.groupBy(tables, ({ table }) => table.name)) {
+    requireOrder(context, versions.stateOf(name))
     const isComplete = overrideOf(config, name) === undefined
     // The deletes within a gap, or before a reset of the offsets, are lost. Sinks must therefore
     // remove the rows that the snapshot lacks.

@@ -1,5 +1,5 @@
 import { abortable, type SourceBatch } from '@naru/connect-api'
-import type { CaptureContext } from './capture-config.ts'
+import { type CaptureContext, takesSnapshots } from './capture-config.ts'
 import { lateOutboxError, lateOutboxKey, requireOrder } from './outboxes.ts'
 import { type Snapshot, snapshotEvents } from './snapshot-events.ts'
 import { interruptibleTables } from './snapshot-locks.ts'
@@ -10,10 +10,13 @@ export function dueBacklogs(context: CaptureContext, versions: TableVersions): S
   const mode = context.config[lateOutboxKey]
   const due = new Set<string>()
   for (const table of versions.names) {
+    requireOrder(context, versions.stateOf(table))
     const { backlog } = versions.stateOf(table) ?? {}
     if (backlog === 'late' && mode === 'fail') throw lateOutboxError(context, table)
     if (backlog === 'late' && mode === 'skip') versions.onLateRows(table)
     else if (backlog === 'late' || backlog === 'added') due.add(table)
+    else if (backlog === 'unordered' && takesSnapshots(context.config)) due.add(table)
+    else if (backlog === 'unordered') versions.update(table, { backlog: null })
   }
   return due
 }
@@ -25,12 +28,7 @@ export async function* sendBacklogs<Raw>(
   versions: TableVersions,
 ): AsyncGenerator<SourceBatch> {
   const { logger, signal } = context
-  for (const { table, facts } of snapshot.tables) {
-    versions.update(table.name, { shape: table.shape, facts })
-    versions.stamp(table)
-  }
-  const ordered = requireOrder(context, snapshot.tables)
-  const tables = interruptibleTables(context, ordered, snapshot.monitor, new Set())
+  const tables = interruptibleTables(context, snapshot.tables, snapshot.monitor, new Set())
   logger.info('snapshot-started', { tables: tables.length })
   for await (const records of snapshotEvents(tables))
     yield { records: versions.topics.route(records) }

@@ -8,11 +8,12 @@
  * not. Only the user can know whether it still has all of those messages.
  */
 import { ConnectError, RetriableError } from '@naru/connect-api'
-import { type CaptureContext, isSignalTable } from './capture-config.ts'
+import { type CaptureContext, isSignalTable, takesSnapshots } from './capture-config.ts'
 import type { CapturedTable, Row } from './captured-table.ts'
 import { changeTopic } from './names.ts'
 import { overrideOf } from './select-overrides.ts'
 import type { SnapshotTable } from './snapshot-events.ts'
+import type { TableState } from './table-state.ts'
 
 type Context = Pick<CaptureContext, 'config' | 'isOutbox'>
 
@@ -35,30 +36,54 @@ export function outboxOrder<Raw>(
   return /^(int\d+|decimal\d*,0)( |$)/.test(last?.type ?? '') ? primaryKey : undefined
 }
 
-/** Returns tables that fail, before their first row, if they are outboxes in an unknown order. */
-export function requireOrder<Raw>(
+/**
+ * Reads the outboxes that have no known order, which may have one row each, before anything is
+ * sent. Returns the tables to send, or the name of an outbox with more rows.
+ */
+export async function inKnownOrder<Raw>(
   context: Context,
   tables: readonly SnapshotTable<Raw>[],
-): SnapshotTable<Raw>[] {
+): Promise<SnapshotTable<Raw>[] | string> {
   const counts = new Map<string, number>()
-  async function* singleRow(from: SnapshotTable<Raw>) {
+  const ordered: SnapshotTable<Raw>[] = []
+  for (const from of tables) {
     const { name } = from.table
-    const held: Row<Raw>[] = []
-    for await (const rows of from.rows()) {
-      counts.set(name, (counts.get(name) ?? 0) + rows.length)
-      if ((counts.get(name) as number) > 1) throw unorderedError(name)
-      held.push(...rows)
+    if (from.isSorted || !isOutbox(context, name) || overrideOf(context.config, name)) {
+      ordered.push(from)
+      continue
     }
-    yield held
+    const held: Row<Raw>[] = []
+    let failure: { error: unknown } | undefined
+    try {
+      for await (const rows of from.rows()) {
+        counts.set(name, (counts.get(name) ?? 0) + rows.length)
+        if ((counts.get(name) as number) > 1) return name
+        held.push(...rows)
+      }
+    } catch (error) {
+      // The reader of `rows` knows what an error means, as after a release of the locks.
+      failure = { error }
+    }
+    async function* rows() {
+      if (failure) throw failure.error
+      yield held
+    }
+    ordered.push({ ...from, rows })
   }
-  return tables.map((from) => {
-    const { name } = from.table
-    const isFine = from.isSorted || !isOutbox(context, name) || overrideOf(context.config, name)
-    return isFine ? from : { ...from, rows: () => singleRow(from) }
-  })
+  return ordered
 }
 
-function unorderedError(table: string): ConnectError {
+/**
+ * The application may delete the messages that have failed the task, so a restart cannot check.
+ * @throws ConnectError if that failure is stored, and the config still gives no order.
+ */
+export function requireOrder(context: Context, state: TableState | undefined): void {
+  if (state?.backlog !== 'unordered' || !takesSnapshots(context.config)) return
+  const { table } = state
+  if (isOutbox(context, table) && !overrideOf(context.config, table)) throw unorderedError(table)
+}
+
+export function unorderedError(table: string): ConnectError {
   const key = 'snapshot.select.statement.overrides'
   return new ConnectError(`Outbox ${table} has messages, and no integer key gives their order`, {
     hint: `Set ${key}=${table}, and ${key}.${table}=SELECT * FROM ${table} ORDER BY a column that grows with each message.`,

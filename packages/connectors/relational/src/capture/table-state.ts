@@ -77,9 +77,10 @@ export interface Due {
  *
  * - `added`: it had them when it joined the filters.
  * - `late`: it got them after that.
+ * - `unordered`: a snapshot has found them, but not their order.
  * - `unwanted`: like `added`, but `snapshot.mode` omits them. Ends when the table is described.
  */
-export type Backlog = 'added' | 'late' | 'unwanted'
+export type Backlog = 'added' | 'late' | 'unordered' | 'unwanted'
 
 export interface TableState extends Versions {
   readonly table: string
