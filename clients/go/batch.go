@@ -122,13 +122,15 @@ func (r *request) chooseKey() {
 		return
 	}
 	isUnknown := func(e *entry) bool { return e.unknown }
-	r.isReplacement = r.rejection != nil && slices.ContainsFunc(r.rejection.entries, isUnknown)
+	r.isReplacement = r.rejection != nil && slices.ContainsFunc(r.entries, isUnknown)
 	if r.isReplacement {
 		r.key = r.rejection.key
 		return
 	}
 	r.key = idempotencyKey{randomID(), time.Now().Add(deliveryTimeout)}
 	if r.rejection != nil {
+		// What is written under the new key says nothing about the earlier parts.
+		r.rejection.entries = slices.DeleteFunc(r.rejection.entries, (*entry).final)
 		r.rejection.key = r.key
 	}
 }

@@ -279,6 +279,21 @@ func TestProduceFailures(t *testing.T) {
 		fails(t, bad.err, "INVALID_RECORD")
 		equal(t, bad.unknown(), false)
 	})
+	script(t, "gives a part its own key if only an earlier part is in doubt", func(t *testing.T, c *cluster) {
+		c.produce("first")
+		inDoubt, valid := c.produce("a"), c.produce("b")
+		c.accept().acknowledge()
+		c.accept(`records [{offset: -1}, {offset: -1}]
+			errors {reason: 'MESSAGE_TOO_LARGE'}`).end(codes.InvalidArgument)
+		lost := c.accept()
+		lost.end(codes.Unavailable)
+		c.accept(`records {offset: -1} errors {reason: 'MESSAGE_TOO_LARGE'}`).end(codes.InvalidArgument)
+		b := c.accept().acknowledge()
+		b.matchRequest("partition: 0 records {value: 'b'}")
+		equal(t, b.request().IdempotencyKey == lost.request().IdempotencyKey, false)
+		equal(t, valid.err, nil)
+		equal(t, inDoubt.unknown(), true)
+	})
 	script(t, "does not call a record unwritten that a revocation has cut off", func(t *testing.T, c *cluster) {
 		c.produce("first")
 		cutOff := c.produce("a")

@@ -98,7 +98,7 @@ def take_requests(outbox: Outbox, now: float) -> list[ProduceRequest]:
 class OutboxTest(unittest.TestCase):
     def test_writes_each_valid_record_once_and_in_order(self) -> None:
         most_in_flight = 0
-        for seed in range(400):
+        for seed in range(700):
             # The smaller limit makes batches of three records, which are then merged.
             limit = patch("naru._outbox.MAX_PARTITION_BYTES", 1 << 19 if seed % 2 else 250)
             with self.subTest(seed=seed), limit:
@@ -156,7 +156,7 @@ class OutboxTest(unittest.TestCase):
                 self.assertEqual(broker.logs[partition][offset], value)
             else:
                 # A valid record fails only if a limit has changed after a lost response.
-                self.assertTrue(value < 0 or changes_limit, value)
+                self.assertTrue(value < 0 or (changes_limit and entry.unknown), value)
                 self.assertTrue(value not in stored or entry.unknown, value)
         return most_in_flight
 

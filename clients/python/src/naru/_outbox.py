@@ -315,9 +315,11 @@ class Outbox:
             return request.key
         self._merge_next()
         rejection = request.rejection
-        in_doubt = rejection is not None and any(entry.unknown for entry in rejection.entries)
+        in_doubt = rejection is not None and any(entry.unknown for entry in request.entries)
         key = request.key = rejection.key if rejection and in_doubt else _Key(now)
-        if rejection:
+        if rejection and not in_doubt:
+            # What is written under the new key says nothing about the earlier parts.
+            rejection.entries = [entry for entry in rejection.entries if entry.outcome is None]
             rejection.key = key
         head = pb.ProduceRequest(
             topic=self._topic,
