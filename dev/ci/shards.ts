@@ -11,7 +11,7 @@ import { componentTests, simulationTests } from '../../test/support/test-pattern
  * The recorded seconds that a shard and the changed components may take together. With three files
  * at a time, that keeps a run under 55 minutes on two slow cores.
  */
-export const maxShardedSeconds = 6300
+export const maxShardedSeconds = 5700
 
 /** Enough shards to leave room for the slowest component beside any of them. */
 export const shardCount = 8

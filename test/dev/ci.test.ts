@@ -77,7 +77,7 @@ beforeEach(() => {
   write('check.js', '')
   for (const file of ['packages/unit.test.ts', simulation, ...coreFiles, ...shardedFiles])
     write(file, passing)
-  const durations = [...shardedFiles.map((file) => [file, 2000]), ['test/cli/deleted.test.ts', 1]]
+  const durations = [...shardedFiles.map((file) => [file, 1800]), ['test/cli/deleted.test.ts', 1]]
   write('.ci/durations.json', JSON.stringify(Object.fromEntries(durations)))
   write('.gitignore', 'node_modules\n')
   git('init', '--quiet')
@@ -184,7 +184,7 @@ it('--all --record runs and records every slow file, new ones included, and keep
   const durations = JSON.parse(read('.ci/durations.json'))
   const files = [simulation, ...coreFiles, ...shardedFiles, 'test/cli/test/new.test.ts']
   expect(Object.keys(durations)).toEqual(files.sort())
-  expect(Object.values(durations)).not.toContain(2000)
+  expect(Object.values(durations)).not.toContain(1800)
   expect(read('.ci/shard')).toBe(turn)
 })
 
