@@ -6,10 +6,13 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { leasePorts } from '@naru/launcher'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { cloneRepository } from '../readme/fresh-clone.ts'
 import { root } from '../support/sources.ts'
 import { env, Project } from './project.ts'
+
+// A build from Git takes minutes on a busy machine.
+vi.setConfig({ testTimeout: 1_200_000 })
 
 const directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'naru product-')))
 // npm cannot clone from a path with a space.
@@ -49,7 +52,7 @@ async function withCluster(
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
   onTestFinished(() => void child.kill('SIGKILL'))
   const isOver = () => output.includes('cluster-ready') || child.exitCode !== null
-  await expect.poll(isOver, { timeout: 280_000 }).toBe(true)
+  await expect.poll(isOver, { timeout: 900_000 }).toBe(true)
   expect(output).toContain('cluster-ready')
   const [consoleUrl] = /http:\/\/127\.0\.0\.1:\d+/.exec(output) ?? []
   const page = await (await fetch(`${consoleUrl}/`)).text()

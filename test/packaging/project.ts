@@ -64,7 +64,7 @@ export class Project {
     args: readonly string[],
     { cwd = this.path, status = 0 } = {},
   ): Promise<string> {
-    const child = spawn(program, args, { cwd, env, stdio: 'pipe', timeout: 280_000 })
+    const child = spawn(program, args, { cwd, env, stdio: 'pipe', timeout: 900_000 })
     child.stdin.end()
     const [stdout, stderr, [code]] = await Promise.all([
       text(child.stdout),

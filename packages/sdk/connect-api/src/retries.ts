@@ -6,10 +6,13 @@ import { RetriableError } from './errors.ts'
 export type RetryContext = Pick<TaskContext<unknown>, 'clock' | 'signal' | 'reportRetry'>
 
 /** When and how often {@link retryInTask} repeats an operation. */
-export interface TaskRetryOptions
-  extends Pick<RetryOptions, 'backoff' | 'maxRetries' | 'retryAfterMs' | 'onRetry'> {
+export interface TaskRetryOptions extends Pick<RetryOptions, 'backoff' | 'maxRetries'> {
   /** Whether an attempt that failed with `error` may be repeated. Default: a `RetriableError`. */
   isRetriable?(error: unknown): boolean
+  /** Returns a delay that replaces the backoff, such as that of a `Retry-After` header. */
+  retryAfterMs?(error: unknown): number | undefined
+  /** Called before each delay. */
+  onRetry?(error: unknown, delayMs: number): void
 }
 
 /**
