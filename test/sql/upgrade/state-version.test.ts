@@ -54,7 +54,7 @@ it('a query of another state version fails alone, keeps its state, and can be cr
   })
 
   const error =
-    'CTAS_STALE_0 has state version 3, but this server would lay out its state by version 5'
+    'CTAS_STALE_0 has state version 3, but this server would lay out its state by version 6'
   const describe = async () => (await execute('SHOW QUERIES EXTENDED;'))[0].queryDescriptions
   await expect
     .poll(describe, poll)
@@ -77,6 +77,6 @@ it('a query of another state version fails alone, keeps its state, and can be cr
   for (const { queryErrors } of [stale, copy])
     await executeSql(server, queryErrors[0].errorMessage.replace(/.*\n/, ''))
   await execute(insert(3))
-  await expect.poll(() => rowsOf('stale_v5'), poll).toEqual([['x', 3]])
+  await expect.poll(() => rowsOf('stale_v6'), poll).toEqual([['x', 3]])
   await expect.poll(() => rowsOf('copy'), poll).toEqual([1, 2, 3].map((v) => ['x', v]))
 })

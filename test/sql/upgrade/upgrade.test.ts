@@ -26,7 +26,7 @@ async function followErrors(stored: readonly string[]): Promise<string[]> {
     const hint: string = error.message.slice(error.message.indexOf('\n'))
     const termination = hint.includes('START_FROM') ? '' : `TERMINATE ${query.id};`
     // The reader in the chain moves to the new stream, and keeps the 0 of its sums without values.
-    const moved = hint.replace('FROM LINK ', 'FROM LINK_V5 ').replace("'standard'", "'ksqldb'")
+    const moved = hint.replace('FROM LINK ', 'FROM LINK_V6 ').replace("'standard'", "'ksqldb'")
     const script = termination + (hint.includes('FROM LINK ') ? moved : hint)
     for (const statement of sql.parseScript(script)) {
       if (statement.kind === 'set') environment.properties[statement.name] = statement.value

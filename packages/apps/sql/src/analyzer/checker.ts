@@ -1,3 +1,4 @@
+import type { Decisions } from '../catalog/decisions.ts'
 import { didYouMean, locate, SqlError } from '../errors.ts'
 import { type FunctionRegistry, findFunction, type Signature } from '../functions/definition.ts'
 import { concatenation } from '../functions/scalar/strings.ts'
@@ -20,6 +21,7 @@ export interface Definitions {
   readonly functions: FunctionRegistry
   readonly types: CustomTypes
   readonly semantics: Semantics
+  readonly decisions: Decisions
 }
 
 export interface CheckerOptions extends Definitions {

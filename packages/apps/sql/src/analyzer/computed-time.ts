@@ -3,6 +3,7 @@
  * column is the event time of its source. Every reader must derive the same time from a record, so
  * the expression can use only the record's columns and deterministic built-in functions.
  */
+import { currentDecisions } from '../catalog/decisions.ts'
 import type { Column } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import { builtInFunctions } from '../functions/built-in.ts'
@@ -21,8 +22,8 @@ export function checkComputedTime(
   const scope = new Scope(
     columns.map(({ name, type, role }, index) => ({ name, type, role, index, source: undefined })),
   )
-  const options = { functions: builtInFunctions, types: new Map(), semantics, scope }
-  const typed = check(expression, options)
+  const definitions = { functions: builtInFunctions, types: new Map(), decisions: currentDecisions }
+  const typed = check(expression, { ...definitions, semantics, scope })
   const [unfit] = findAll(typed, dependsOnMoreThanRecord)
   if (unfit === undefined) return typed
   const message = `A computed column must depend only on the columns of its record, got ${textOf(unfit)}`

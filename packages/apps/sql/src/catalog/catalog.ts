@@ -6,6 +6,7 @@
 import { didYouMean, SqlError } from '../errors.ts'
 import type { Name } from '../parser/ast.ts'
 import { formatName, type SqlType } from '../types/sql-type.ts'
+import type { Decisions } from './decisions.ts'
 import { withDisorder, withVersionWriters } from './lineage.ts'
 import { isComputed, type Source } from './source.ts'
 import type { View, Views } from './views.ts'
@@ -17,12 +18,6 @@ export const stateTtlKey = 'naru.query.state.ttl.ms'
 
 export const defaultStateTtlMs = (properties: Properties) =>
   Number(properties[stateTtlKey] ?? 0) || undefined
-
-/**
- * Identifies how a statement is translated to internal topics, stores and results. A stored query
- * is planned again at each start, so one of another version would misread its own state.
- */
-export const currentStateVersion = 5
 
 /** Has all that is needed to build the query's topology, whatever happens to the catalog later. */
 export interface PersistentQuery {
@@ -36,12 +31,13 @@ export interface PersistentQuery {
   readonly types: readonly (readonly [string, SqlType])[]
   /** `STATE_TTL`, in milliseconds of event time. */
   readonly stateTtlMs?: number | undefined
-  /** The `currentStateVersion` of the server that created the query. */
+  /** The `currentStateVersion` of the server that created or last replaced the query. */
   readonly stateVersion: number
+  /** Read them with `decisionsOf`. A replacement that takes over the state keeps them. */
+  readonly decisions?: Partial<Decisions> | undefined
   /**
-   * In epoch milliseconds. A replacement that takes over the state keeps it. Queries that were
-   * stored before this field existed keep their results: their aggregates are cut to their limits,
-   * and their lookups never use a later version (plan/table-lookup.ts).
+   * In epoch milliseconds. A replacement that takes over the state keeps it. Without it, a lookup
+   * never uses a later version (plan/table-lookup.ts).
    */
   readonly createdAt?: number | undefined
   /** `START_FROM`. A replacement that repeats it continues from the query's offsets. */

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { applyCommand, currentStateVersion } from '../catalog/catalog.ts'
+import { applyCommand } from '../catalog/catalog.ts'
+import { currentStateVersion } from '../catalog/decisions.ts'
 import { TestEngine } from '../testing/test-engine.ts'
 import { compilePersistentQuery } from './compile-query.ts'
 
@@ -15,12 +16,12 @@ it.each([
   ['INSERT INTO b SELECT * FROM a', 'TERMINATE INSERTQUERY_', 'TERMINATE ALL'],
   [
     "INSERT INTO b WITH (QUERY_ID = 'q' /* ) */) SELECT DISTINCT k, v FROM a",
-    '\nINSERT INTO B_V5 SELECT DISTINCT k, v FROM a;',
+    '\nINSERT INTO B_V6 SELECT DISTINCT k, v FROM a;',
     'TERMINATE ALL',
   ],
   [
     "CREATE TABLE c WITH (kafka_topic = 'x', FORMAT = 'JSON') AS SELECT k, SUM(v) FROM a GROUP BY k",
-    "CREATE TABLE C_V5 WITH (FORMAT = 'JSON', KAFKA_TOPIC = 'x_V5') AS SELECT k,",
+    "CREATE TABLE C_V6 WITH (FORMAT = 'JSON', KAFKA_TOPIC = 'x_V6') AS SELECT k,",
     'DROP TABLE c',
   ],
   [

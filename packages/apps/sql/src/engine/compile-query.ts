@@ -1,10 +1,12 @@
 /** Prepares queries for running. Nothing here has side effects. */
+
 import {
   type Catalog,
   defaultStateTtlMs,
   type PersistentQuery,
   withWriters,
 } from '../catalog/catalog.ts'
+import { currentDecisions, decisionsOf } from '../catalog/decisions.ts'
 import type { Column, Source } from '../catalog/source.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
 import type { Query } from '../parser/ast.ts'
@@ -60,6 +62,7 @@ export function compilePersistentQuery(
       properties,
       isStored: true,
       createdAt: query.createdAt,
+      decisions: decisionsOf(query),
     }),
     root,
   }
@@ -81,7 +84,7 @@ export function compilePushQuery(
   const stateTtlMs = defaultStateTtlMs(runtime.properties)
   const semantics = semanticsOf(runtime.properties)
   const context = { ...catalog, sources: withWriters(catalog), functions, semantics, stateTtlMs }
-  const plan = planQuery(query, context, false)
+  const plan = planQuery(query, { ...context, decisions: currentDecisions }, false)
   const columns = plan.valueColumns.map(({ name, expression }) => ({ name, type: expression.type }))
   return {
     ...transientTopology(plan, { ...runtime, createdAt: runtime.now() }, onRow),

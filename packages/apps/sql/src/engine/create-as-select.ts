@@ -1,11 +1,11 @@
 import {
   type Catalog,
-  currentStateVersion,
   definingQuery,
   isPausedByUser,
   type PersistentQuery,
   type Properties,
 } from '../catalog/catalog.ts'
+import { currentDecisions, currentStateVersion, decisionsOf } from '../catalog/decisions.ts'
 import { type Format, isComputed, type Source } from '../catalog/source.ts'
 import { viewsOf } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
@@ -47,7 +47,8 @@ export async function planCreateAsSelect(
   const startFrom = clause.text(startProperty)
   // A script that is run again must not discard the state of its queries.
   const upgraded = startFrom === undefined || startFrom === current?.startFrom ? current : undefined
-  const plan = analyze(statement.query, clause, catalog, environment)
+  const decisions = (upgraded && decisionsOf(upgraded)) ?? currentDecisions
+  const plan = analyze(statement.query, clause, catalog, environment, decisions)
   const existing = catalog.sources.get(statement.source.name)
   const sink = sinkOf(statement, plan, clause, existing, environment)
   rules.checkFormats(sink)
@@ -82,6 +83,7 @@ export async function planCreateAsSelect(
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,
+    decisions: plan.decisions,
     createdAt: upgraded ? upgraded.createdAt : environment.now(),
     startFrom: startFrom ?? upgraded?.startFrom,
     sink,

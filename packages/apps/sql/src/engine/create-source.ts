@@ -4,11 +4,11 @@ import { checkComputedTime } from '../analyzer/computed-time.ts'
 import { checkUnique, resolveType } from '../analyzer/type-syntax.ts'
 import {
   type Catalog,
-  currentStateVersion,
   definingQuery,
   findSource,
   type PersistentQuery,
 } from '../catalog/catalog.ts'
+import { currentDecisions, currentStateVersion } from '../catalog/decisions.ts'
 import {
   type Column,
   checkColumnCount,
@@ -150,6 +150,7 @@ function sourceTableQuery(
     sources: [table],
     types: [],
     stateVersion: currentStateVersion,
+    decisions: currentDecisions,
     isDefining: true,
     isPaused: false,
   }

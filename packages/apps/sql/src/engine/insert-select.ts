@@ -1,9 +1,5 @@
-import {
-  type Catalog,
-  currentStateVersion,
-  findSource,
-  type PersistentQuery,
-} from '../catalog/catalog.ts'
+import { type Catalog, findSource, type PersistentQuery } from '../catalog/catalog.ts'
+import { currentDecisions, currentStateVersion } from '../catalog/decisions.ts'
 import { writersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
 import { viewsOf } from '../catalog/views.ts'
@@ -44,7 +40,7 @@ export async function planInsertSelect(
       { at },
     )
   }
-  const plan = analyze(statement.query, clause, catalog, environment, target)
+  const plan = analyze(statement.query, clause, catalog, environment, currentDecisions, target)
   const [writer] = target.kind === 'TABLE' ? writersOf(catalog, target.topic) : []
   if (writer !== undefined) {
     const hint = 'Two queries would overwrite and delete the rows of each other.'
@@ -79,6 +75,7 @@ export async function planInsertSelect(
     types: plan.types,
     stateTtlMs: plan.stateTtlMs,
     stateVersion: currentStateVersion,
+    decisions: plan.decisions,
     createdAt: environment.now(),
     sink,
     ...(await chooseOrder(plan, sink, partitions, clause, catalog, environment)),

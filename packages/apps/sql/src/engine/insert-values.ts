@@ -3,6 +3,7 @@ import { columnsOf, Scope, type ScopeColumn } from '../analyzer/scope.ts'
 import { describe } from '../analyzer/typed.ts'
 import { assign, checkFields } from '../analyzer/unify.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { currentDecisions } from '../catalog/decisions.ts'
 import { SqlError } from '../errors.ts'
 import { compile, evaluateAll } from '../expressions/compile.ts'
 import { serializeRow } from '../formats/row-serde.ts'
@@ -52,6 +53,7 @@ async function insertedRecord(
     ...catalog,
     functions: runtime.functions,
     semantics: semanticsOf(runtime.properties),
+    decisions: currentDecisions,
     scope: new Scope([]),
   }
   const evaluators = statement.values.map((expression, index) => {

@@ -1,10 +1,12 @@
 /** What `CREATE ... AS SELECT` and `INSERT INTO ... SELECT` have in common. */
+
 import {
   type Catalog,
   defaultStateTtlMs,
   type PersistentQuery,
   withWriters,
 } from '../catalog/catalog.ts'
+import type { Decisions } from '../catalog/decisions.ts'
 import type { Column, Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { Query } from '../parser/ast.ts'
@@ -21,6 +23,7 @@ export interface AnalyzedQuery extends QueryPlan {
   /** The custom types that it uses. */
   readonly types: PersistentQuery['types']
   readonly stateTtlMs: number | undefined
+  readonly decisions: Decisions
 }
 
 /** @param target The stream or table that the query inserts into, if any. */
@@ -29,6 +32,7 @@ export function analyze(
   clause: WithClause,
   catalog: Catalog,
   { functions, properties }: Environment,
+  decisions: Decisions,
   target?: Source,
 ): AnalyzedQuery {
   const used = new Map<string, PersistentQuery['types'][number][1]>()
@@ -51,6 +55,7 @@ export function analyze(
       types,
       stateTtlMs,
       semantics: semanticsOf(properties),
+      decisions,
     },
     true,
     target,
@@ -63,7 +68,7 @@ export function analyze(
       'Windows and bounded joins expire by themselves, and tables lose state with their rows.',
     )
   }
-  return { ...plan, columns: resultColumnsOf(plan), types: [...used], stateTtlMs }
+  return { ...plan, columns: resultColumnsOf(plan), types: [...used], stateTtlMs, decisions }
 }
 
 /**
@@ -71,12 +76,12 @@ export function analyze(
  * `delayMs` of the sink.
  */
 export async function validate(
-  { root, sources }: AnalyzedQuery,
+  { root, sources, decisions }: AnalyzedQuery,
   sink: Source,
   environment: Environment,
 ): Promise<{ sourceTopic: TopicInfo; delayMs: number }> {
   const sourceTopic = await checkTopics(sources, environment)
-  const runtime = { ...environment, log: () => {} }
+  const runtime = { ...environment, decisions, log: () => {} }
   const { topology } = persistentTopology(root, sink, {}, runtime)
   return { sourceTopic, delayMs: topology.outputDelayMs(sink.topic) }
 }

@@ -2,6 +2,7 @@
 
 import type { Typed } from '../analyzer/typed.ts'
 import type { Catalog } from '../catalog/catalog.ts'
+import { currentDecisions } from '../catalog/decisions.ts'
 import type { Source } from '../catalog/source.ts'
 import { expandViews } from '../catalog/views.ts'
 import { SqlError } from '../errors.ts'
@@ -62,7 +63,12 @@ export function compileRowQuery(written: Query, catalog: Catalog, runtime: Query
   }
   const { root, sources, valueColumns, keyPositions } = planQuery(
     query,
-    { ...catalog, functions: runtime.functions, semantics: semanticsOf(runtime.properties) },
+    {
+      ...catalog,
+      functions: runtime.functions,
+      semantics: semanticsOf(runtime.properties),
+      decisions: currentDecisions,
+    },
     false,
   )
   return {

@@ -3,7 +3,9 @@
  * another state layout (`currentStateVersion`) has created the query, it cannot run. Its error then
  * lists the statements that create a successor.
  */
-import { currentStateVersion, type PersistentQuery } from '../catalog/catalog.ts'
+
+import type { PersistentQuery } from '../catalog/catalog.ts'
+import { currentDecisions, currentStateVersion, decisionsOf } from '../catalog/decisions.ts'
 import { formatColumns, type Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
@@ -26,14 +28,13 @@ export function planIfSupported(
   query: PersistentQuery,
   functions: FunctionRegistry,
 ): ProjectStep | undefined {
-  const { stateVersion, sink, sources } = query
-  // The query of a source table has no expressions, so version 3 planned it as version 4 did.
-  const isPrevious = stateVersion === 4 || (stateVersion === 3 && sink === undefined)
-  if (stateVersion !== currentStateVersion && !isPrevious) return undefined
+  const { sink, sources } = query
+  const decisions = decisionsOf(query)
+  if (decisions === undefined) return undefined
   const root = sink
     ? planStored(query, functions, semanticsOf(query.properties)).root
     : sourceTablePlan(sources[0] as Source)
-  if (!isPrevious) return root
+  if (decisions.repartitionsInput) return root
   // Version 4 had separate state for each copy of a repeated aggregation.
   const differs = repeatedWindowsOf(root).size > 0 || allSteps(root).some(differsFromVersion4)
   return differs ? undefined : root
@@ -57,6 +58,7 @@ function planStored(
   const context = {
     functions,
     semantics,
+    decisions: decisionsOf(query) ?? currentDecisions,
     sources: new Map(query.sources.map((source) => [source.name, source])),
     views: new Map(query.views?.map((view) => [view.name, view])),
     types: new Map(query.types),

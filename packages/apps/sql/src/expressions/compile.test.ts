@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { check } from '../analyzer/checker.ts'
 import { Scope } from '../analyzer/scope.ts'
+import { currentDecisions } from '../catalog/decisions.ts'
 import { builtInFunctions } from '../functions/built-in.ts'
 import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
@@ -14,6 +15,7 @@ function evaluate(text: string, errors: string[] = []): string {
     functions: builtInFunctions,
     types: new Map(),
     semantics: 'standard',
+    decisions: currentDecisions,
     scope: new Scope([]),
   })
   const onError = (_: unknown, expression: string) => errors.push(expression)

@@ -1,5 +1,6 @@
 import { check } from '../analyzer/checker.ts'
 import { Scope } from '../analyzer/scope.ts'
+import { currentDecisions } from '../catalog/decisions.ts'
 import { compile } from '../expressions/compile.ts'
 import { builtInFunctions as functions } from '../functions/built-in.ts'
 import type { Expression, StatementOf } from '../parser/ast.ts'
@@ -13,6 +14,7 @@ export function evaluate(text: string): string {
     functions,
     types: new Map(),
     semantics: 'standard',
+    decisions: currentDecisions,
     scope: new Scope([]),
   })
   const errors: unknown[] = []

@@ -66,7 +66,9 @@ export class TestEngine {
   async start(statement: string, inputs: readonly Input[]) {
     const { queryId = '' } = (await this.execute(statement)) ?? {}
     const query = this.catalog.queries.get(queryId) as PersistentQuery
-    const stored = this.omitsCreationTime ? { ...query, createdAt: undefined } : query
+    const stored = this.omitsCreationTime
+      ? { ...query, stateVersion: 5, createdAt: undefined }
+      : query
     const compiled = compilePersistentQuery(stored, this.runtime)
     const driver = new TopologyTestDriver(compiled.topology, {
       onError: compiled.onError,

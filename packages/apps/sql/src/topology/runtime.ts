@@ -1,4 +1,5 @@
 /** What the operators of a query share: the build context, error reporting and serdes. */
+
 import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
 import type {
@@ -13,6 +14,7 @@ import type {
   StreamsBuilder,
 } from '@naru/streams'
 import type { TimerContext } from '@naru/streams/internal'
+import { currentDecisions, type Decisions } from '../catalog/decisions.ts'
 import type { EvaluationContext } from '../expressions/compile.ts'
 import { internalSerde } from '../formats/internal.ts'
 import { type Key, rowSerde, withWindow } from '../formats/row-serde.ts'
@@ -40,6 +42,8 @@ export interface ProcessingLogEntry {
 export interface Runtime extends Omit<EvaluationContext, 'onError' | 'warn' | 'cutsResults'> {
   /** `PersistentQuery.createdAt`, or when a push query began. */
   readonly createdAt?: number | undefined
+  /** Those of a stored query. Default: `currentDecisions`. */
+  readonly decisions?: Decisions | undefined
   readonly registry?: SchemaRegistryClient | undefined
   log(entry: ProcessingLogEntry): void
 }
@@ -53,6 +57,7 @@ interface TaskContext {
 
 /** What the steps of one topology share. */
 export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry' | 'createdAt'> {
+  readonly decisions: Decisions
   readonly builder: StreamsBuilder
   /**
    * The running processors. When an expression fails, the one that has a current record supplies
@@ -114,15 +119,15 @@ export const positionIn = (tasks: Iterable<TaskContext>) =>
 export function evaluationContext(
   runtime: Runtime,
   tasks: Iterable<TaskContext> = [],
-): EvaluationContext & Pick<BuildContext, 'warn'> {
+): EvaluationContext & Pick<BuildContext, 'warn' | 'decisions'> {
+  const { decisions = currentDecisions } = runtime
   const yieldsNull = failurePolicyOf(runtime) === 'skip'
-  const cutsResults =
-    semanticsOf(runtime.properties) === 'ksqldb' ||
-    (runtime.isStored && runtime.createdAt === undefined)
+  const cutsResults = semanticsOf(runtime.properties) === 'ksqldb' || decisions.cutsAggregates
   return {
     properties: runtime.properties,
     now: runtime.now,
     isStored: runtime.isStored,
+    decisions,
     cutsResults,
     warn: (message) => runtime.log({ stage: 'warning', message, position: positionIn(tasks) }),
     onError(error, expression) {

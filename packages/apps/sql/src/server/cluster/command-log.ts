@@ -27,9 +27,9 @@ export interface LogEntry {
   readonly applications: readonly (readonly [queryId: string, applicationId: string])[]
 }
 
-const formatVersion = 5
+const formatVersion = 6
 /** The topic is never rewritten. A command of a lower format only lacks optional fields. */
-const readableFormats = [1, 2, 3, 4, formatVersion]
+const readableFormats = [1, 2, 3, 4, 5, formatVersion]
 const barrier = { key: 'barrier', value: '' }
 const maxStatuses = 10_000
 const maxMessageLength = 1000

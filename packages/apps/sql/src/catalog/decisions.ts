@@ -1,0 +1,70 @@
+/**
+ * A stored query is planned again from its text at each start, possibly by a later release. Wherever
+ * releases lay out state or compute results differently, the planner therefore follows the
+ * *decisions* of the release that created the query. No other module compares state versions.
+ *
+ * To change such behavior, add a field. Give it the former behavior in `version5`, which also
+ * applies to every query that was stored without the field. Never rename or remove a field.
+ */
+
+/** Plain JSON. Each field is a boolean, a number or a string. */
+export interface Decisions {
+  /** Whether state is kept where murmur2 puts its key, whichever partition the producer chose. */
+  readonly repartitionsInput: boolean
+  /** Whether the copies of a repeated window aggregation share their state. */
+  readonly sharesRepeatedWindows: boolean
+  /** Whether an aggregate is cut to its limit with standard semantics too, instead of failing. */
+  readonly cutsAggregates: boolean
+}
+
+/** The decisions of new and transient queries. */
+export const currentDecisions: Decisions = {
+  repartitionsInput: true,
+  sharesRepeatedWindows: true,
+  cutsAggregates: false,
+}
+
+const version5: Decisions = {
+  repartitionsInput: true,
+  sharesRepeatedWindows: true,
+  cutsAggregates: false,
+}
+
+/** Version 5 before queries had `createdAt`, which includes those that it took over from 4. */
+const earlyVersion5: Decisions = { ...version5, cutsAggregates: true }
+
+const version4: Decisions = {
+  ...earlyVersion5,
+  repartitionsInput: false,
+  sharesRepeatedWindows: false,
+}
+
+/** Queries store their decisions since version 6, so a new decision needs no new version. */
+export const currentStateVersion = 6
+
+/** The fields of a `PersistentQuery` that determine its decisions. */
+interface Versioned {
+  readonly stateVersion: number
+  readonly decisions?: Partial<Decisions> | undefined
+  readonly createdAt?: number | undefined
+  readonly sink?: unknown
+}
+
+/** Undefined if the query is too old for this release, or has a decision of a later one. */
+export function decisionsOf(query: Versioned): Decisions | undefined {
+  switch (query.stateVersion) {
+    case 3:
+      // Expressions had another meaning, but the query of a source table has none.
+      return query.sink === undefined ? version4 : undefined
+    case 4:
+      return version4
+    case 5:
+      return query.createdAt === undefined ? earlyVersion5 : version5
+    case currentStateVersion: {
+      const isKnown = Object.keys(query.decisions ?? {}).every((name) => name in currentDecisions)
+      return isKnown ? { ...version5, ...query.decisions } : undefined
+    }
+    default:
+      return undefined
+  }
+}
