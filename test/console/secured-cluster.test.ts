@@ -423,7 +423,9 @@ it('runs SQL statements and a push query', async () => {
   await see('Stream created')
   await runSql('SELECT * FROM missing;')
   await see('MISSING does not exist')
-  await runSql('SELECT id / 0 AS ratio FROM orders EMIT CHANGES;')
+  await runSql(
+    "SET 'naru.query.failure.policy' = 'skip'; SELECT id / 0 AS ratio FROM orders EMIT CHANGES;",
+  )
   await see('failed expression')
   await runSql(
     '-- Large orders, as they arrive\nSELECT customer, item, total, 9223372036854775807 - id AS token\nFROM orders\nWHERE total > 20\nEMIT CHANGES;',

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream'
 import type { Client } from '@naru/client'
 import { afterAll, expect, it } from 'vitest'
 import { ServiceProcess } from '../support/service-process.ts'
-import { executeSql, fromEarliest, postJson } from '../support/sql-client.ts'
+import { executeSql, fromEarliest, postJson, setSkip } from '../support/sql-client.ts'
 import { gapsIn } from './gap-messages.ts'
 import type { ReaderKind } from './reader.ts'
 import { describeReaders } from './situations.ts'
@@ -43,6 +43,7 @@ const persistentQuery: ReaderKind = {
     const [, { commandStatus }] = await executeSql(
       server,
       `CREATE STREAM IF NOT EXISTS ${topic} (k STRING KEY, id STRING) WITH (KAFKA_TOPIC='${topic}', VALUE_FORMAT='JSON');
+       ${setSkip}
        CREATE STREAM ${sink} WITH (PARTITIONS=1${start}) AS SELECT * FROM ${topic};`,
     )
     const { queryId } = commandStatus

@@ -7,7 +7,7 @@ import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { smallInternalTopics } from '../support/internal-topics.ts'
 import { naru, startNaru } from '../support/naru.ts'
-import { executeSql, postJson, queryRows } from '../support/sql-client.ts'
+import { executeSql, postJson, queryRows, setSkip, skipping } from '../support/sql-client.ts'
 
 const poll = { timeout: 60_000, interval: 500 }
 const resources = new AsyncDisposableStack()
@@ -89,12 +89,12 @@ it('unreadable keys are counted, explained and logged with every offset', async 
   await executeSql(server, `CREATE STREAM texts (id INT KEY, n INT) ${json('texts')};`)
   await producer.sendAll(Array(500).fill({ topic: 'texts', key: 'first', value: '{"n":1}' }))
   const notice = /500 skipped rows.*texts-0 at offset 499: Expected a number of 4 bytes/
-  expect(await shell('SELECT * FROM texts')).toMatchObject({
+  expect(await shell(`${setSkip} SELECT * FROM texts`)).toMatchObject({
     code: 0,
     stdout: 'ID,N\n',
     stderr: expect.stringMatching(notice),
   })
-  await executeSql(server, 'CREATE STREAM copies AS SELECT * FROM texts;')
+  await executeSql(server, `${setSkip} CREATE STREAM copies AS SELECT * FROM texts;`)
   await expectNotice('SELECT * FROM copies EMIT CHANGES', notice)
   expect((await shell('SHOW QUERIES')).stderr).toMatch(notice)
   const metrics = await (await fetch(`${server.url}/metrics`)).text()
@@ -115,22 +115,25 @@ it('a client gets no notices unless it asks for them', async () => {
     `CREATE STREAM zero (n INT) ${json('zero')}; INSERT INTO zero VALUES (0);`,
   )
   const sql = 'SELECT 1 / n FROM zero'
-  expect(await queryRows(server, sql)).toEqual([[null]])
-  const response = await postJson(server, '/query-stream?notices=true', { sql })
+  expect(await queryRows(server, sql, skipping)).toEqual([[null]])
+  const response = await postJson(server, '/query-stream?notices=true', {
+    sql,
+    properties: skipping,
+  })
   expect(JSON.parse((await response.text()).trim().split('\n').at(-1)!)).toMatchObject({
     notice: { subject: 'failedExpressions' },
   })
 })
 
-it('a record of a table without a key is skipped', async () => {
+it('a record of a table without a key can be skipped', async () => {
   const columns = `(id STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='keyless', VALUE_FORMAT='JSON')`
   await executeSql(
     server,
     `CREATE STREAM keyless (n INT) ${json('keyless')}; INSERT INTO keyless VALUES (1);
-     CREATE TABLE declared ${columns}; CREATE SOURCE TABLE kept ${columns};`,
+     ${setSkip} CREATE TABLE declared ${columns}; CREATE SOURCE TABLE kept ${columns};`,
   )
   const notice = /1 skipped row.*keyless-0 at offset 0: The record has no key/
-  await expectNotice(`${earliest} SELECT * FROM declared EMIT CHANGES`, notice)
+  await expectNotice(`${earliest} ${setSkip} SELECT * FROM declared EMIT CHANGES`, notice)
   await expect.poll(async () => (await shell('SELECT * FROM kept')).stderr, poll).toMatch(notice)
 })
 

@@ -7,7 +7,7 @@ import { sqlServer } from '@naru/sql'
 import { startCluster } from '@naru/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { smallInternalTopics } from '../support/internal-topics.ts'
-import { executeSql, fromEarliest, queryRows } from '../support/sql-client.ts'
+import { executeSql, fromEarliest, queryRows, setSkip } from '../support/sql-client.ts'
 
 const poll = { timeout: 60_000, interval: 500 }
 const resources = new AsyncDisposableStack()
@@ -76,7 +76,7 @@ async function valuesOf(name: string, labels: string): Promise<number[]> {
 it('a busy partition on one server closes the windows of a silent one on another', async () => {
   await executeSql(
     server,
-    `${stream('clicks')} CREATE TABLE counts AS SELECT k, COUNT(*) AS n
+    `${stream('clicks')} ${setSkip} CREATE TABLE counts AS SELECT k, COUNT(*) AS n
        FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY k EMIT FINAL;`,
     fromEarliest,
   )

@@ -20,6 +20,8 @@ import {
   openQuery,
   postJson,
   queryRows,
+  setSkip,
+  skipping,
 } from '../support/sql-client.ts'
 
 const guide = 'docs/guides/SQL.md'
@@ -130,8 +132,8 @@ it('a rejected write is skipped, is a dead letter or stops its query, as the pol
     .poll(async () => JSON.stringify(await executeSql(server, 'SHOW QUERIES;')), poll)
     .toMatch(/Failed to write the result of clocks-0 at offset 1: A timestamp for STOPPED/)
   expect(await sortedRows('SELECT * FROM stopped')).toEqual([[now]])
-  const stopping = { 'naru.query.failure.policy': 'stop' }
-  const dividing = queryRows(server, 'SELECT 1 / (ts - ts) FROM clocks', stopping)
+  const lettering = { 'naru.query.failure.policy': 'dead-letter' }
+  const dividing = queryRows(server, 'SELECT 1 / (ts - ts) FROM clocks', lettering)
   // The error is the response, or its last line if the header was already sent.
   expect(await dividing.catch((error) => [error])).toMatchObject([
     { error_code: 40001, message: expect.stringContaining('clocks-0 at offset 0') },
@@ -559,7 +561,10 @@ describe('persistent queries', () => {
   })
 
   it('send a bad record to the processing log with its offset', async () => {
-    await executeSql(server, `${stream('dirty')} CREATE STREAM clean AS SELECT * FROM dirty;`)
+    await executeSql(
+      server,
+      `${stream('dirty')} ${setSkip} CREATE STREAM clean AS SELECT * FROM dirty;`,
+    )
     const values = ['{"v":1}', '{oops', '{"v":3}']
     await client
       .producer()
@@ -686,7 +691,7 @@ describe('push queries', () => {
 
   it('send a failed expression to the processing log with its offset', async () => {
     await executeSql(server, stream('zeros') + insert('zeros', ['a', 1], ['a', 0]))
-    expect(await queryRows(server, 'SELECT 1 / v FROM zeros')).toEqual([[1], [null]])
+    expect(await queryRows(server, 'SELECT 1 / v FROM zeros', skipping)).toEqual([[1], [null]])
     const sql =
       "SELECT message->recordProcessingError->offset FROM ksql_processing_log WHERE message->recordProcessingError->topic = 'zeros' EMIT CHANGES LIMIT 1"
     expect(await queryRows(server, sql, fromEarliest)).toEqual([[1]])

@@ -6,6 +6,9 @@ interface Server {
   readonly url: string
 }
 
+/** The statement that makes the later queries of a script skip the records that fail. */
+export const setSkip = "SET 'naru.query.failure.policy' = 'skip';"
+export const skipping = { 'naru.query.failure.policy': 'skip' }
 export const fromEarliest = { 'auto.offset.reset': 'earliest' }
 export const fromLatest = { 'auto.offset.reset': 'latest' }
 

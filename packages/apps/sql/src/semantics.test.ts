@@ -23,7 +23,9 @@ async function engineWith(semantics: Semantics): Promise<TestEngine> {
 /** The last value of each key, with standard semantics and with those of ksqlDB. */
 function resultsOf(statement: string, inputs: readonly Input[]) {
   return Array.fromAsync(allSemantics, async (semantics) => {
-    const output = await (await engineWith(semantics)).run(statement, inputs)
+    const engine = await engineWith(semantics)
+    engine.setFailurePolicy('skip')
+    const output = await engine.run(statement, inputs)
     return Object.fromEntries(output.map((line) => line.replace(/\w+:|[{}]/g, '').split(' ')))
   })
 }
@@ -169,6 +171,7 @@ describe('the key of a result', () => {
 
   it('fails if its format would write NULL like a value', async () => {
     const engine = await engineWith('standard')
+    engine.setFailurePolicy('skip')
     expect(await engine.run(counts('DELIMITED', 'g'), inputs)).toHaveLength(1)
     expect(engine.log).toMatchObject([{ message: expect.stringContaining('cannot hold its NULL') }])
   })

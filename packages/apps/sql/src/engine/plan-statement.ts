@@ -8,7 +8,7 @@ import { findOfKind, planAlterSource, planCreateSource } from './create-source.t
 import { checkUnusedByViews, planCreateView, planDropView } from './create-view.ts'
 import { planInsertSelect } from './insert-select.ts'
 import type { Environment, StatementPlan } from './plan.ts'
-import { withSideTopics } from './side-topics.ts'
+import { withFailurePolicy, withSideTopics } from './side-topics.ts'
 import { titleOf } from './source-rules.ts'
 import { withWarnings } from './warnings.ts'
 import { withWidenedQueries } from './widening.ts'
@@ -43,7 +43,8 @@ export async function planStatement(
   try {
     const plan = await planners[statement.kind](statement as never, catalog, environment)
     if (statement.kind === 'controlQuery') return plan
-    const checked = await withSideTopics(withWarnings(plan, catalog, environment), environment)
+    const warned = withWarnings(plan, catalog, environment)
+    const checked = await withSideTopics(withFailurePolicy(warned, catalog), environment)
     return await withWidenedQueries(checked, catalog, environment)
   } catch (error) {
     if (error instanceof SqlError) error.at ??= statement.at

@@ -1,6 +1,12 @@
-import type { PersistentQuery } from '../catalog/catalog.ts'
+import type { Catalog, PersistentQuery } from '../catalog/catalog.ts'
 import { SqlError } from '../errors.ts'
-import { deadLetterTopicKey, deadLetterTopicOf } from '../topology/failure-policy.ts'
+import {
+  chosenPolicyOf,
+  deadLetterTopicKey,
+  deadLetterTopicOf,
+  failurePolicyKey,
+  failurePolicyOf,
+} from '../topology/failure-policy.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 
 const lateTopicKey = 'naru.query.late.rows.topic'
@@ -8,6 +14,26 @@ const lateTopicKey = 'naru.query.late.rows.topic'
 /** Empty if the query does not keep its late rows. */
 export function lateTopicOf(properties: PersistentQuery['properties']): string {
   return String(properties[lateTopicKey] ?? '')
+}
+
+/**
+ * Stores the failure policy with the query that `plan` starts. A script that is run again must not
+ * undo what an operator has chosen since, so a replacement keeps what its session leaves open.
+ */
+export function withFailurePolicy(plan: StatementPlan, catalog: Catalog): StatementPlan {
+  const { queries = [] } = plan.command ?? {}
+  const [id = '', query] = queries.find(([, started]) => started) ?? []
+  if (!query) return plan
+  const [replaced] = queries.flatMap(([other]) => catalog.queries.get(other) ?? [])
+  const own = query.properties
+  const kept = replaced && failurePolicyOf({ properties: replaced.properties, isStored: true })
+  const properties = {
+    ...own,
+    [failurePolicyKey]: own[failurePolicyKey] || kept || chosenPolicyOf(own),
+    [deadLetterTopicKey]: own[deadLetterTopicKey] || replaced?.properties[deadLetterTopicKey] || '',
+  }
+  const changed = new Map(queries).set(id, { ...query, properties })
+  return { ...plan, command: { ...plan.command, queries: [...changed] } }
 }
 
 /** Validates where the query that `plan` starts writes its dead letters and its late rows. */

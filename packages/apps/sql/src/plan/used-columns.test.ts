@@ -31,6 +31,7 @@ it.each([
 
 it('a bad value fails the row if only a condition uses its column', async () => {
   const engine = await TestEngine.of(schema)
+  engine.setFailurePolicy('skip')
   const statement = 'CREATE STREAM out AS SELECT k, n FROM (SELECT * FROM s) WHERE bad IS NULL'
   expect(await engine.run(statement, inputsOf(statement))).toEqual([])
   expect(engine.log).toMatchObject([{ stage: 'deserialize' }])

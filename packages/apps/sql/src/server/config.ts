@@ -31,10 +31,11 @@ const flinkKeys = new Map([
 export const queryKeys = {
   [failurePolicyKey]: {
     type: 'string',
-    default: 'skip',
-    oneOf: failurePolicies,
+    default: '',
+    oneOf: ['', ...failurePolicies],
     isCaseInsensitive: true,
-    documentation: 'What a query does with a record that it cannot read, evaluate or write.',
+    documentation:
+      'What a query does with a record that it cannot read, evaluate or write. If empty, a replacement keeps its policy, and a new query has `stop`, or `skip` with the semantics `ksqldb`.',
   },
   [deadLetterTopicKey]: {
     type: 'string',

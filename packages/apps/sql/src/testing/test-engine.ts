@@ -9,6 +9,7 @@ import { SqlError } from '../errors.ts'
 import { builtInFunctions } from '../functions/built-in.ts'
 import { parseScript } from '../parser/parse.ts'
 import { type Semantics, semanticsKey } from '../semantics.ts'
+import { type FailurePolicy, failurePolicyKey } from '../topology/failure-policy.ts'
 import type { ProcessingLogEntry } from '../topology/runtime.ts'
 
 /** A topic, a key and a value as JSON, and a timestamp. */
@@ -43,6 +44,11 @@ export class TestEngine {
   /** Applies to later statements, as `SET` does. */
   setSemantics(semantics: Semantics): void {
     Object.assign(this.runtime.properties, { [semanticsKey]: semantics })
+  }
+
+  /** Applies to later statements, as `SET` does. */
+  setFailurePolicy(policy: FailurePolicy | ''): void {
+    Object.assign(this.runtime.properties, { [failurePolicyKey]: policy })
   }
 
   /** Returns the plan of the last statement. */

@@ -8,6 +8,7 @@ beforeEach(async () => {
   engine = await TestEngine.of(`
     CREATE TABLE t (id INT PRIMARY KEY, g STRING, v STRING) WITH (KAFKA_TOPIC = 't');
     CREATE STREAM s (k STRING KEY, g STRING, v INT) WITH (KAFKA_TOPIC = 's');`)
+  engine.setFailurePolicy('skip')
 })
 
 const put = (id: number, v: unknown): Input => ['t', id, { g: 'a', v: String(v) }]

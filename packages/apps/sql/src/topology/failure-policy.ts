@@ -2,19 +2,26 @@
 import { SchemaRegistryError } from '@naru/serdes'
 import type { Properties } from '../catalog/catalog.ts'
 import { EvaluationError } from '../errors.ts'
+import { semanticsOf } from '../semantics.ts'
 
 export const failurePolicies = ['skip', 'stop', 'dead-letter'] as const
 export type FailurePolicy = (typeof failurePolicies)[number]
 
 export const failurePolicyKey = 'naru.query.failure.policy'
 
-/** Only a stored query writes dead letters. */
+/** The policy that a session names, or else the default of its semantics. */
+export const chosenPolicyOf = (properties: Properties) =>
+  (properties[failurePolicyKey] ||
+    (semanticsOf(properties) === 'ksqldb' ? 'skip' : 'stop')) as FailurePolicy
+
 export function failurePolicyOf(query: {
   readonly properties: Properties
   readonly isStored?: boolean | undefined
 }): FailurePolicy {
-  const policy = (query.properties[failurePolicyKey] ?? 'skip') as FailurePolicy
-  return policy === 'dead-letter' && !query.isStored ? 'skip' : policy
+  // A query that was stored before the property existed has always skipped.
+  if (query.isStored) return (query.properties[failurePolicyKey] ?? 'skip') as FailurePolicy
+  // Only a stored query writes dead letters.
+  return chosenPolicyOf(query.properties) === 'skip' ? 'skip' : 'stop'
 }
 
 export const deadLetterTopicKey = 'naru.query.dead.letter.topic'

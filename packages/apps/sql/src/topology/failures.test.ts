@@ -2,7 +2,12 @@ import { SchemaRegistryError } from '@naru/serdes'
 import * as fc from 'fast-check'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { type Input, TestEngine } from '../testing/test-engine.ts'
-import { deadLetterTopicKey, failurePolicyKey, isOutage } from './failure-policy.ts'
+import {
+  deadLetterTopicKey,
+  type FailurePolicy,
+  failurePolicyKey,
+  isOutage,
+} from './failure-policy.ts'
 
 const schema = `
   CREATE STREAM sales (shop STRING KEY, n INT, price DECIMAL(4, 2)) WITH (KAFKA_TOPIC = 'sales');
@@ -17,6 +22,7 @@ beforeEach(async () => {
 const sale = (value: object): Input => ['sales', 'a', value]
 
 it('a record of a table without a key fails', async () => {
+  engine.setFailurePolicy('skip')
   const statement = 'CREATE TABLE out AS SELECT * FROM items'
   const keyless: Input = ['items', null, { n: 1 }]
   expect(await engine.run(statement, [keyless])).toEqual([])
@@ -32,7 +38,9 @@ it('NULL join keys are no failure, and cause one hint', async () => {
   expect(engine.log).toMatchObject([{ stage: 'hint', position: { topic: 'sales', offset: 0n } }])
 })
 
-describe('an overflow', () => {
+describe('an overflow under the policy skip', () => {
+  beforeEach(() => engine.setFailurePolicy('skip'))
+
   it.each([
     'n + 1',
     '-n - 2',
@@ -72,7 +80,9 @@ describe('an overflow', () => {
     const update = fc.tuple(fc.nat(3), fc.constantFrom(null, 1, 2 ** 31 - 1, -(2 ** 31)))
     const property = fc.property(fc.array(update), async (updates) => {
       const all = [[9, 0] as const, ...updates]
-      const output = await (await TestEngine.of(schema)).run(
+      const fresh = await TestEngine.of(schema)
+      fresh.setFailurePolicy('skip')
+      const output = await fresh.run(
         'CREATE TABLE out AS SELECT shop, COUNT(*) AS n, SUM(n) AS total FROM items GROUP BY shop',
         all.map(([id, n]) => ['items', id, n === null ? null : { shop: 'a', n }]),
       )
@@ -95,11 +105,27 @@ describe('the failure policy', () => {
   it.each([
     ['deserialize', { n: 'many' }],
     ['process', { n: 0 }],
-  ])('stop ends the query if it cannot %s a record', async (stage, value) => {
-    setPolicy('stop')
+  ])('ends the query by default if it cannot %s a record', async (stage, value) => {
     await expect(engine.run(statement, [sale({ n: 1 }), sale(value)])).rejects.toThrow(
       `Failed to ${stage} sales-0 at offset 1`,
     )
+  })
+
+  it('is skip by default with the semantics of ksqlDB', async () => {
+    engine.setSemantics('ksqldb')
+    expect(await engine.run(statement, [sale({ n: 'many' }), sale({ n: 0 })])).toEqual([
+      'a {X:null}',
+    ])
+  })
+
+  it('stays as it is in a replacement that names none', async () => {
+    const replace = async (policy: FailurePolicy | '') => {
+      engine.setFailurePolicy(policy)
+      await engine.execute(statement.replace('CREATE', 'CREATE OR REPLACE'))
+      return engine.catalog.queries.get('CSAS_OUT_0')?.properties[failurePolicyKey]
+    }
+    const policies = await Array.fromAsync(['', 'skip', '', 'stop'] as const, replace)
+    expect(policies).toEqual(['stop', 'skip', 'skip', 'stop'])
   })
 
   it('dead-letter requires its topic, and the permission to write it', async () => {

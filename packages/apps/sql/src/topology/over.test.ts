@@ -33,6 +33,7 @@ it('ARRAY_AGG has the values of a frame in order', async () => {
 })
 
 it('a row that fails after waiting has the position of its input', async () => {
+  engine.setFailurePolicy('skip')
   await engine.run(`CREATE STREAM out AS ${over('1 / SUM(v)')}`, [at(1, 1), at(0, 0), at(9, 1)])
   expect(engine.log).toMatchObject([{ position: { topic: 's', offset: 1n } }])
 })

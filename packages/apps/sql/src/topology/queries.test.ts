@@ -48,6 +48,7 @@ describe('a stream query', () => {
   })
 
   it('logs bad records and failing expressions with their offsets, and continues', async () => {
+    engine.setFailurePolicy('skip')
     const inputs: Input[] = [
       ['orders', 1, { amount: 'many' }],
       order(2, 'ada', 0),
@@ -68,6 +69,7 @@ describe('a stream query', () => {
   })
 
   it('takes the event time from a column', async () => {
+    engine.setFailurePolicy('skip')
     await engine.execute(`CREATE STREAM dated (day STRING)
       WITH (KAFKA_TOPIC = 'dated', TIMESTAMP = 'day', TIMESTAMP_FORMAT = 'yyyy-MM-dd X')`)
     const inputs: Input[] = [

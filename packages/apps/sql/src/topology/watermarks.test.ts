@@ -204,6 +204,7 @@ describe('a computed event time', () => {
     const engine = await TestEngine.of(
       declare('a', computed('CAST(text AS BIGINT)', 'text STRING')),
     )
+    engine.setFailurePolicy('skip')
     const texts = ['soon', null, '7'].map((text): Input => ['a', 'x', { text }])
     expect(await engine.run('CREATE STREAM out AS SELECT k, ts FROM a', texts)).toEqual([
       'x {TS:7}',

@@ -1,6 +1,11 @@
 /** `DESCRIBE` and `EXPLAIN`, in the shapes of ksqlDB's entities. */
 
-import { type Catalog, findQuery, type PersistentQuery } from '../../catalog/catalog.ts'
+import {
+  type Catalog,
+  findQuery,
+  type PersistentQuery,
+  type Properties,
+} from '../../catalog/catalog.ts'
 import type { Column, Source } from '../../catalog/source.ts'
 import type { View } from '../../catalog/views.ts'
 import { compilePersistentQuery } from '../../engine/compile-query.ts'
@@ -10,7 +15,11 @@ import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
 import { explainQuery } from '../../plan/explain.ts'
 import { semanticsOf } from '../../semantics.ts'
-import { deadLetterTopicOf } from '../../topology/failure-policy.ts'
+import {
+  chosenPolicyOf,
+  deadLetterTopicOf,
+  failurePolicyKey,
+} from '../../topology/failure-policy.ts'
 import type { Field, SqlType } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
 import { readableNotices } from '../persistent-notices.ts'
@@ -164,7 +173,10 @@ export function describeQuery(backend: Backend, query: PersistentQuery) {
     ? compilePersistentQuery(query, runtime)
     : undefined
   const runner = backend.persistent.runners.get(id)
-  const defaults: Session['properties'] & Record<string, unknown> = backend.defaults
+  const defaults: Properties = {
+    ...backend.defaults,
+    [failurePolicyKey]: chosenPolicyOf(backend.defaults),
+  }
   return {
     id,
     statementText: statement,
