@@ -29,7 +29,7 @@ const poll = { timeout: 120_000, interval: 250 }
 
 async function postgresSources(database: TestDatabase): Promise<Record<string, Source>> {
   const { sql, dialect } = database
-  await sql(`CREATE TABLE 주문 (id int PRIMARY KEY, name text, term interval, ssn text);
+  await sql(`CREATE TABLE 주문 (id int PRIMARY KEY, name text, term interval, bits varbit, ssn text);
     CREATE TABLE outbox (id serial PRIMARY KEY, aggregatetype text, aggregateid text, payload text)`)
   const capture = { ...dialect.sourceConfig, 'connector.class': 'PostgresSource' }
   return {
@@ -40,7 +40,8 @@ async function postgresSources(database: TestDatabase): Promise<Record<string, S
         'column.exclude.list': 'public.주문.ssn',
       },
       topic: 'cdc.public.__',
-      write: (n) => sql(`INSERT INTO 주문 VALUES (${n}, 'row${n}', '${n}:30:00.000001', 'secret')`),
+      write: (n) =>
+        sql(`INSERT INTO 주문 VALUES (${n}, 'row${n}', '${n}:30:00.000001', '101', 'secret')`),
     },
     outbox: {
       config: {
@@ -151,10 +152,9 @@ describe.runIf(hasGitHistory)(`the connectors of ${releasedCommit}`, () => {
     const { uri } = resources.use(await startMongoDb())
     const cluster = resources.use(await ConnectCluster.start({ workers: 0 }))
     onTestFailed(() => console.error(cluster.workers.map(({ tail }) => tail).join('\n---\n')))
-    const jdbc = await jdbcSource(copy)
     const sources = Object.entries({
       ...(await postgresSources(origin)),
-      jdbc,
+      jdbc: await jdbcSource(copy),
       mysql: await mysqlSource(resources.use(await createMySqlDatabase(mysql.connection))),
       mongodb: mongoSource(uri, resources.use(new MongoClient(uri))),
       file: fileSource(join(cluster.directory, 'lines')),
@@ -196,11 +196,9 @@ describe.runIf(hasGitHistory)(`the connectors of ${releasedCommit}`, () => {
     await write()
     await write()
     await startWorker(cluster, executable)
-    // Its topic has milliseconds, so the JDBC source stops until it is told to drop microseconds.
-    const jdbcTrace = async () => (await cluster.tasks('jdbc'))[0]?.trace
-    await expect.poll(jdbcTrace, poll).toContain('set timestamp.granularity=connect_logical')
-    await cluster.put('jdbc', { ...jdbc.config, 'timestamp.granularity': 'connect_logical' })
     await expectAllRows()
+    const jdbcWarning = async () => (await cluster.tasks('jdbc'))[0]?.warning
+    await expect.poll(jdbcWarning, poll).toMatch(/^Microseconds are dropped.*polled\.at$/)
     await write()
     await expectAllRows()
 

@@ -162,11 +162,13 @@ export function pollingScenarios(
       db.sql(`INSERT INTO t VALUES (${id}, '1970-01-01 00:00:0${id}.${fraction}')`)
     const timeOf = async (source: SourceDriver) => rowOf((await source.read(1))[0])['ts']
     const connector = db.dialect.connectors.findLast(({ type }) => type === 'source')
+    const warnings: unknown[] = []
+    const reportWarning = (text: string | undefined) => void warnings.push(text)
     const sourceAfter = (records: readonly ConnectRecord[]) => {
       const { read, ...rest } = connector as SourceConnector
       const lastRecords = async () => records
       return new SourceDriver(
-        { ...rest, read: (context) => read({ ...context, lastRecords }) },
+        { ...rest, read: (context) => read({ ...context, lastRecords, reportWarning }) },
         { ...db.dialect.sinkConfig, ...byTimestamp, 'poll.interval.ms': '20' },
       )
     }
@@ -187,7 +189,11 @@ export function pollingScenarios(
 
     await insert(2, '000001')
     expect(await timeOf(fresh)).toBe(2_000_001n)
-    await expect(existing.read(1)).rejects.toThrow('00:00:02.000001 has microseconds')
+    expect(await timeOf(existing)).toEqual(Temporal.Instant.fromEpochMilliseconds(2000))
+    expect(await timeOf(afterReset)).toBe(2_000_001n)
+    expect(warnings).toEqual([])
+    expect(await timeOf(afterOldRecords)).toEqual(Temporal.Instant.fromEpochMilliseconds(2000))
+    expect(warnings).toEqual([expect.stringMatching(/^Microseconds are dropped.*t\.ts$/)])
   })
 
   it.each(['incrementing', 'timestamp', 'timestamp+incrementing'])(

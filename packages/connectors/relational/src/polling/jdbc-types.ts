@@ -33,21 +33,17 @@ interface TimeKind {
   ofMillis(millis: number): Value
 }
 
-/** Connect's own type, which drops microseconds only if the config asks for it by name. */
+/** Connect's own type, which drops microseconds, and the precise one where it would. */
 function inMillis(
   config: PollingConfig,
   precision: number,
   { type, micros, ofMillis }: TimeKind,
 ): PolledType {
-  const mayDrop = config['timestamp.granularity'] === 'connect_logical'
   const convert = (text: string) => {
     const count = micros(text)
-    if (mayDrop || count % 1000n === 0n)
-      return ofMillis(Number((count < 0n ? count - 999n : count) / 1000n))
-    throw new DataError(`${text} has microseconds, but the topic's schema has milliseconds`, {
-      hint: 'To drop them, set timestamp.granularity=connect_logical. To carry them, use a new topic.prefix, and reset the offsets.',
-    })
+    return ofMillis(Number((count < 0n ? count - 999n : count) / 1000n))
   }
+  const mayDrop = config['timestamp.granularity'] === 'connect_logical'
   if (mayDrop || precision <= 3) return { schema: { type }, convert }
   const name = `io.debezium.time.${type === 'time' ? 'MicroTime' : 'MicroTimestamp'}`
   const precise: ColumnType = { schema: { type: 'int64', name, version: 1 }, convert: micros }

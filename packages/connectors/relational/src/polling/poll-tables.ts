@@ -3,6 +3,7 @@ import type { PolledDatabase } from './polled-database.ts'
 import { PolledTable } from './polled-table.ts'
 import { type PollingContext, waitsForTransactions } from './polling-config.ts'
 import { selectTables } from './table-selection.ts'
+import { DroppedMicros } from './time-precision.ts'
 import { remainderOfSecond } from './timestamps.ts'
 
 /** A server reads its clock for a statement an instant before other sessions can see it run. */
@@ -38,6 +39,7 @@ export async function* pollTables(
 class Poller {
   readonly #context: PollingContext
   readonly #database: PolledDatabase
+  readonly #dropped: DroppedMicros
   #tables = new Map<string, PolledTable>()
   #discoveryDueMs = 0
   #checkDueMs = 0
@@ -45,6 +47,7 @@ class Poller {
   constructor(context: PollingContext, database: PolledDatabase) {
     this.#context = context
     this.#database = database
+    this.#dropped = new DroppedMicros(context)
   }
 
   async *poll(): AsyncGenerator<SourceBatch> {
@@ -79,7 +82,8 @@ class Poller {
     this.#tables = new Map()
     for (const selection of await selectTables(this.#context, this.#database)) {
       const { name } = selection
-      const table = known.get(name) ?? new PolledTable(this.#context, this.#database, selection)
+      const table =
+        known.get(name) ?? new PolledTable(this.#context, this.#database, selection, this.#dropped)
       if (!known.delete(name)) yield* table.start()
       this.#tables.set(name, table)
     }

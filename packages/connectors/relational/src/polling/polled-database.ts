@@ -12,7 +12,7 @@ export interface ListedTable {
 }
 
 export interface PolledType extends ColumnType {
-  /** Carries the microseconds that this type rejects (time-precision.ts). */
+  /** Carries the microseconds that this type drops (time-precision.ts). */
   readonly precise?: ColumnType
 }
 

@@ -11,7 +11,12 @@ import { type PollingContext, waitsForTransactions } from './polling-config.ts'
 import { RecentRows } from './recent-rows.ts'
 import { type RowKey, RowOrder } from './row-order.ts'
 import type { Selection } from './table-selection.ts'
-import { preciseHeader, preciseOffset, usesPreciseTypes } from './time-precision.ts'
+import {
+  type DroppedMicros,
+  preciseHeader,
+  preciseOffset,
+  usesPreciseTypes,
+} from './time-precision.ts'
 
 /** Reads one table, view or query, and tracks its offset. */
 export class PolledTable {
@@ -19,6 +24,7 @@ export class PolledTable {
   readonly #database: PolledDatabase
   readonly #selection: Selection
   readonly #recent: RecentRows
+  readonly #dropped: DroppedMicros
   #order: RowOrder | undefined
   /** The column of the ids that order the rows, if the database generates them. */
   #generated: string | undefined
@@ -26,7 +32,13 @@ export class PolledTable {
   /** The last row that was read. */
   #after: RowKey = {}
 
-  constructor(context: PollingContext, database: PolledDatabase, selection: Selection) {
+  constructor(
+    context: PollingContext,
+    database: PolledDatabase,
+    selection: Selection,
+    dropped: DroppedMicros,
+  ) {
+    this.#dropped = dropped
     this.#context = context
     this.#database = database
     this.#selection = selection
@@ -190,8 +202,9 @@ export class PolledTable {
         })
       }
     }
-    return (rows) =>
-      rows.flatMap((row) => {
+    return (rows) => {
+      if (!isPrecise) this.#dropped.notice(table, described, rows)
+      return rows.flatMap((row) => {
         try {
           const entries = columns.map((column, index) => entryOf(column, row[index] ?? null))
           const value = { schema, value: Object.fromEntries(entries) }
@@ -201,6 +214,7 @@ export class PolledTable {
           return []
         }
       })
+    }
   }
 }
 
