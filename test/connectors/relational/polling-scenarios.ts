@@ -204,7 +204,7 @@ export function pollingScenarios(
         ids.map((id) => `(${id}, '2024-01-01 00:00:00.${String(id).padStart(6, '0')}')`)
       const insert = (...ids: number[]) => db.sql(`INSERT INTO t VALUES ${rowsOf(ids)}`)
       await db.sql(timedTable)
-      await insert(...range(11_000), 20_000)
+      await insert(...range(11_000).filter((id) => id !== 5), 20_000)
       const config = { ...byTimestamp, mode, 'incrementing.column.name': 'id' }
       const source = db.jdbcSource({ ...config, 'batch.max.rows': '1000' })
       const readThrough = async (id: number) => {
@@ -219,8 +219,12 @@ export function pollingScenarios(
       }
       await readThrough(20_002)
       await source.stop()
-      await insert(15_000)
-      await expect(source.read(1)).rejects.toThrow(/has 1 more rows .* behind the offset/)
+      for (const id of [15_000, 5]) {
+        await source.stop()
+        await insert(id)
+        await expect(source.read(1)).rejects.toThrow(/has 1 more rows .* behind the offset/)
+        await db.sql(`DELETE FROM t WHERE id = ${id}`)
+      }
     },
   )
 

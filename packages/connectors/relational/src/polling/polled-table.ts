@@ -6,9 +6,9 @@ import {
   type SourcePosition,
 } from '@naru/connect-api'
 import { type DataSchema, nullData, type Value } from '@naru/data'
+import { PassedRows } from './passed-rows.ts'
 import type { PolledColumn, PolledDatabase, TextRow } from './polled-database.ts'
 import { type PollingContext, waitsForTransactions } from './polling-config.ts'
-import { RecentRows } from './recent-rows.ts'
 import { type RowKey, RowOrder } from './row-order.ts'
 import type { Selection } from './table-selection.ts'
 import {
@@ -23,7 +23,7 @@ export class PolledTable {
   readonly #context: PollingContext
   readonly #database: PolledDatabase
   readonly #selection: Selection
-  readonly #recent: RecentRows
+  readonly #passed: PassedRows
   readonly #dropped: DroppedMicros
   #order: RowOrder | undefined
   /** The column of the ids that order the rows, if the database generates them. */
@@ -42,7 +42,7 @@ export class PolledTable {
     this.#context = context
     this.#database = database
     this.#selection = selection
-    this.#recent = new RecentRows(database, selection)
+    this.#passed = new PassedRows(database, selection, context.clock)
   }
 
   /** Loads the offset, and stores `timestamp.initial` if there is none. */
@@ -65,7 +65,7 @@ export class PolledTable {
     this.#order = order
     const id = config.query === '' ? columns[order.idColumn ?? -1] : undefined
     this.#generated = id?.generated && id.name
-    if (waitsForTransactions(config)) this.#recent.restore(order, this.#after, offset ?? {})
+    if (waitsForTransactions(config)) this.#passed.restore(order, this.#after, offset ?? {})
   }
 
   /**
@@ -77,7 +77,7 @@ export class PolledTable {
     if (order?.firstOf(after) === undefined) return []
     await this.#checkGenerator(order)
     const before = this.#offsetOf(order, after)
-    const error = await this.#recent.check(order, after)
+    const error = await this.#passed.check(order, after)
     if (error !== undefined) this.#context.reportError(error)
     const offset = this.#offsetOf(order, after)
     return offset?.['recent'] === before?.['recent'] ? [] : [this.#batch([], offset)]
@@ -145,7 +145,7 @@ export class PolledTable {
       const end = rows.findLastIndex((row) => !isSameKey(order.keyOf(row), key)) + 1
       const complete = end > 0 ? order.keyOf(rows[end - 1] as TextRow) : last
       if (complete !== undefined && !isSameKey(complete, key)) {
-        this.#recent.add(count + end)
+        this.#passed.add(count + end)
         count = 0
         yield this.#batch(convert(rows.slice(0, end)), this.#offsetOf(order, complete))
       }
@@ -155,13 +155,13 @@ export class PolledTable {
     }
     if (last === undefined) return
     this.#after = last
-    this.#recent.add(count)
+    this.#passed.add(count)
     yield this.#batch([], this.#offsetOf(order, last))
   }
 
   #offsetOf(order: RowOrder, key: RowKey): SourcePosition | undefined {
     const offset = order.offsetOf(key)
-    return offset && { ...offset, ...this.#recent.offsetAt(order, key) }
+    return offset && { ...offset, ...this.#passed.offsetAt(order, key) }
   }
 
   #batch(records: ConnectRecord[], position: SourcePosition | undefined): SourceBatch {

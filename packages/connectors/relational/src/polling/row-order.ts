@@ -9,6 +9,11 @@ export interface RowKey {
   readonly incrementing?: string | undefined
 }
 
+/** The rows up to a key. With `below`, only those whose first sort expression is less than it. */
+export interface Bound extends RowKey {
+  readonly below?: string | undefined
+}
+
 /** The order in which an incremental mode reads a table, as SQL and as Confluent's offsets. */
 export class RowOrder {
   readonly #timestamps: readonly number[]
@@ -82,14 +87,14 @@ export class RowOrder {
   }
 
   /** Selects the first sort expression of the row that lies `count` rows before `after`. */
-  selectFloor(from: string, after: RowKey, count: number): string {
+  selectFloor(from: string, after: Bound, count: number): string {
     const [first] = this.terms
     return `SELECT ${first} FROM ${from} WHERE ${this.#reaches(after)}
       ORDER BY ${first} DESC LIMIT 1 OFFSET ${count}`
   }
 
   /** Selects the number of rows from each result of `selectFloor` up to `after`. */
-  selectCounts(from: string, after: RowKey, floors: readonly (string | undefined)[]): string {
+  selectCounts(from: string, after: Bound, floors: readonly (string | undefined)[]): string {
     const counts = floors.map((floor) => {
       const bound = floor === undefined ? '' : ` AND ${this.terms[0]} >= ${literal(floor)}`
       return `(SELECT COUNT(*) FROM ${from} WHERE ${this.#reaches(after)}${bound})`
@@ -136,8 +141,9 @@ export class RowOrder {
   }
 
   /** The condition for the rows that a read up to `after` has passed. */
-  #reaches(after: RowKey): string {
-    const bound = `${this.terms[0]} <= ${literal(this.firstOf(after) ?? '')}`
+  #reaches(after: Bound): string {
+    const [operator, value] = after.below ? ['<', after.below] : ['<=', this.firstOf(after) ?? '']
+    const bound = `${this.terms[0]} ${operator} ${literal(value)}`
     const known = this.terms.map((term) => `${term} IS NOT NULL`)
     return [...known, bound, `NOT (${this.#follows(after).join(' AND ')})`].join(' AND ')
   }
