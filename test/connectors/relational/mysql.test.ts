@@ -19,7 +19,7 @@ import { hiddenParentScenarios } from './mysql-unlogged.ts'
 import { valueScenarios } from './mysql-values.ts'
 import { pollingScenarios } from './polling-scenarios.ts'
 import { signalScenarios } from './signal-scenarios.ts'
-import { replicaConfig, sinkScenarios } from './sink-scenarios.ts'
+import { record, replicaConfig, sinkScenarios, upsert } from './sink-scenarios.ts'
 import { sourceScenarios } from './source-scenarios.ts'
 import {
   type Config,
@@ -411,6 +411,22 @@ describe('MySqlSink', () => {
   sinkScenarios(createDatabase)
   copyScenarios(createDatabase)
   loadScenarios(createDatabase)
+
+  it.each([
+    ['tinyint unsigned', '255', '256'],
+    ['mediumint unsigned zerofill', '16777215', '16777216'],
+    ['int unsigned', '4294967295', '4294967296'],
+    ['bigint unsigned', '18446744073709551615', '18446744073709551616'],
+    ['decimal(2, 0) unsigned', '99', '100'],
+    ['double unsigned', '1e300', '-1e300'],
+  ])('fills a %s column from 0 to %s, and rejects what is beyond', async (type, max, beyond) => {
+    await using db = await createDatabase()
+    await db.sql(`CREATE TABLE test (id int PRIMARY KEY, v ${type})`)
+    const sink = db.sink({ ...upsert, 'auto.evolve': 'false' }, { tolerance: 'all' })
+    await sink.put(['0', max, beyond, '-1'].map((v, id) => record(id, { v })))
+    expect(await db.sql(`SELECT id FROM test WHERE v = IF(id = 0, 0, ${max})`)).toHaveLength(2)
+    expect(await db.sql('SELECT id FROM test ORDER BY id')).toEqual([{ id: 0 }, { id: 1 }])
+  })
 
   it('replicates all common types from change events', async () => {
     await using db = await createDatabase()
