@@ -92,6 +92,36 @@ export function historyScenarios(
     },
   )
 
+  it('names a repeated snapshot in its offset until the log has reached it', async () => {
+    await using test = await setUp()
+    const { db, insert } = test
+    const source = db.source({ ...locking, 'snapshot.mode': 'always' })
+    await readSnapshot(source)
+    await source.stop()
+    await insert([2])
+    expect(summarize(await readSnapshot(source))).toEqual(['r1', 'r2'])
+    await source.stop()
+    const following = db.source()
+    following.setOffset(partition, source.offset(partition) ?? null)
+    expect(following.offset(partition)).toHaveProperty('snapshot_at')
+    await insert([3])
+    expect(await readAndStop(following, 2)).toEqual(['c2', 'c3'])
+    expect(following.offset(partition)).not.toHaveProperty('snapshot_at')
+  })
+
+  it.runIf(kind === 'MariaDB')(
+    'reports a failover to a server with the same positions',
+    async () => {
+      await using test = await setUp()
+      const source = test.db.source()
+      await readSnapshot(source)
+      await source.stop()
+      await test.db.sql('SET GLOBAL server_id = 2')
+      test.defer(async () => void (await test.db.sql('SET GLOBAL server_id = 1')))
+      await expect(source.read(1)).rejects.toThrow('belongs to server 1, but this server is 2')
+    },
+  )
+
   it('continues an offset without a mark, as Debezium stores it, and then marks it', async () => {
     await using test = await setUp()
     const { db, insert } = test

@@ -31,9 +31,9 @@ it('continues on a replica that has all it has read, and reports one that lags',
     await admin.sql(`START REPLICA; DO WAIT_FOR_EXECUTED_GTID_SET('${gtids}'); STOP REPLICA`)
   }
   const source = db.source()
-  const failOver = () => {
+  const failOver = (from = source) => {
     const moved = db.source({ 'database.port': String(replica.connection.port) })
-    moved.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
+    moved.setOffset({ server: 'cdc' }, from.offset({ server: 'cdc' }) ?? null)
     return moved
   }
   await db.sql('CREATE TABLE t (id int PRIMARY KEY)')
@@ -44,6 +44,17 @@ it('continues on a replica that has all it has read, and reports one that lags',
     expect(await readAndStop(failOver(), 1)).toEqual([`c${id}`])
     expect(await readAndStop(source, 1)).toEqual([`c${id}`])
   }
+
+  // The offset precedes a row that only a repeated snapshot has sent.
+  const repeating = db.source({ 'snapshot.mode': 'always' })
+  repeating.setOffset({ server: 'cdc' }, source.offset({ server: 'cdc' }) ?? null)
+  await db.sql(insertIds('t', [3]))
+  expect(summarize(await readSnapshot(repeating))).toContain('r3')
+  await repeating.stop()
+  await expect(failOver(repeating).read(1)).rejects.toThrow('lacks the captured transaction')
+  await replicate()
+  expect(await readAndStop(failOver(repeating), 1)).toEqual(['c3'])
+  expect(await readAndStop(source, 1)).toEqual(['c3'])
 
   // The offset lies inside a transaction that the replica lacks.
   await db.sql(insertIds('t', range(5000, 100)))

@@ -1,6 +1,7 @@
 import type { SourcePosition } from '@naru/connect-api'
 import type { Session } from '../connection.ts'
 import type { FilePosition } from './binlog/events.ts'
+import { GtidSet } from './binlog/gtid-set.ts'
 
 /**
  * The end of a transaction. With `gtids`, it is valid on every server of the cluster. Otherwise, it
@@ -29,6 +30,26 @@ export function binlogPosition({ file, pos, gtids, origin, mark }: SourcePositio
 export function isBefore(a: FilePosition, b: FilePosition): boolean {
   if (a.file === b.file) return a.pos < b.pos
   return a.file.length === b.file.length ? a.file < b.file : a.file.length < b.file.length
+}
+
+/**
+ * A repeated snapshot sends rows from beyond the offset, so the server must have its position too.
+ * The offset names that position until the log has reached it.
+ */
+export function withSnapshot(offset: SourcePosition, snapshot: SourcePosition): SourcePosition {
+  return { ...offset, snapshot_at: JSON.stringify(binlogPosition(snapshot)) }
+}
+
+/** Undefined unless the offset names a snapshot that lies ahead of it. */
+export function snapshotAhead(offset: SourcePosition): BinlogPosition | undefined {
+  const { snapshot_at: text } = offset
+  if (typeof text !== 'string') return undefined
+  const [position, snapshot] = [binlogPosition(offset), binlogPosition(JSON.parse(text))]
+  const isAhead =
+    position.gtids === undefined || snapshot.gtids === undefined
+      ? isBefore(position, snapshot)
+      : !new GtidSet(position.gtids).isSupersetOf(new GtidSet(snapshot.gtids))
+  return isAhead ? snapshot : undefined
 }
 
 /** MariaDB has no UUID, but the servers of a cluster must have different ids. */

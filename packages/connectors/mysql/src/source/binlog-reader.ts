@@ -41,7 +41,7 @@ import {
 import { GtidSet } from './binlog/gtid-set.ts'
 import { RowImages } from './binlog/rows.ts'
 import { markOf } from './binlog-history.ts'
-import { binlogPosition } from './binlog-position.ts'
+import { binlogPosition, snapshotAhead } from './binlog-position.ts'
 import type { Cascades } from './cascades/cascades.ts'
 import { DdlFollower } from './ddl-follower.ts'
 import { eventSource } from './event-source.ts'
@@ -351,9 +351,11 @@ export class BinlogReader {
     this.#position = { file, pos }
     const gtids = this.#gtids && { gtids: this.#gtids.toString() }
     const state = { ...this.#lookups.tables.state, ...this.#cascades.state }
-    const { origin, mark } = this.#cursor.position
+    const { origin, mark, snapshot_at } = this.#cursor.position
     const history = { ...(origin && { origin }), ...(mark && { mark }) }
-    this.#cursor.advance({ file, pos, ...history, ...gtids, ...state })
+    const position = { file, pos, ...history, ...gtids, ...state }
+    const named = snapshot_at && { ...position, snapshot_at }
+    this.#cursor.advance(named && snapshotAhead(named) ? named : position)
   }
 
   /** A transaction is marked at its start, because an offset can lie inside it. */

@@ -11,7 +11,15 @@ import {
 import type { Session } from '../connection.ts'
 import { lostBinlogHint } from '../errors.ts'
 import { BinlogHistory } from './binlog-history.ts'
-import { binlogPosition, currentPosition, findMissing, serverIdentity } from './binlog-position.ts'
+import {
+  type BinlogPosition,
+  binlogPosition,
+  currentPosition,
+  findMissing,
+  serverIdentity,
+  snapshotAhead,
+  withSnapshot,
+} from './binlog-position.ts'
 import { Binlog } from './binlog-stream.ts'
 import { HiddenActions } from './cascades/hidden-actions.ts'
 import { SnapshotView } from './cascades/snapshot-view.ts'
@@ -79,11 +87,16 @@ export class MySqlDatabase implements ChangeSource<unknown> {
   }
 
   async findGap(offset: SourcePosition): Promise<ConnectError | undefined> {
-    const position = binlogPosition(offset)
+    const snapshot = snapshotAhead(offset)
     const reason =
-      (await findMissing(this.#session, position)) ??
-      (position.mark && (await this.#history.findFork(position.mark)))
+      (await this.#findLoss(binlogPosition(offset))) ??
+      (snapshot && (await this.#findLoss(snapshot)))
     return reason ? new ConnectError(reason, { hint: lostBinlogHint }) : undefined
+  }
+
+  async #findLoss(position: BinlogPosition): Promise<string | undefined> {
+    const missing = await findMissing(this.#session, position)
+    return missing ?? (position.mark && this.#history.findFork(position.mark))
   }
 
   async initialPosition(): Promise<SourcePosition> {
@@ -96,6 +109,10 @@ export class MySqlDatabase implements ChangeSource<unknown> {
     this.#view = await SnapshotView.connect(this.#context)
     const snapshot = await takeSnapshot(this.#context, this.#session, this.#view)
     return { ...snapshot, position: await this.#history.marked(binlogPosition(snapshot.position)) }
+  }
+
+  withSnapshot(offset: SourcePosition, snapshot: SourcePosition): SourcePosition {
+    return withSnapshot(offset, snapshot)
   }
 
   async listTables(): Promise<string[]> {

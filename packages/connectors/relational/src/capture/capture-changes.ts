@@ -118,7 +118,7 @@ async function* prepare<Raw>(
       : withoutLoggedMessages(context, reconnect, offset, snapshot.tables)
   // Prefer the stored position to the snapshot's. Rows that were published earlier may have been
   // deleted since, and only the log has those deletes.
-  offset = offset ? (source.withSnapshot?.(offset, snapshot.position) ?? offset) : snapshot.position
+  offset = offset ? source.withSnapshot(offset, snapshot.position) : snapshot.position
   const unfinished = { ...offset, snapshot: isAfterGap ? 'after_gap' : true }
   yield* commit(context, unfinished, versions)
   if (added.hasNewFilters) yield* commit(context, unfinished, added)
@@ -158,7 +158,7 @@ async function* catchUpOutboxes<Raw>(
   const due = dueBacklogs(context, versions)
   if (due.size > 0) {
     const snapshot = await abortable(source.snapshot(), context.signal)
-    offset = source.withSnapshot?.(offset, snapshot.position) ?? offset
+    offset = source.withSnapshot(offset, snapshot.position)
     yield* commit(context, offset)
     const outboxes = snapshot.tables.filter(({ table }) => due.has(table.name))
     for (const { table, facts } of outboxes) {

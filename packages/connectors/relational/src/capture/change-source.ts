@@ -35,7 +35,7 @@ export interface ChangeSource<Raw> {
    * Returns the offset that continues the log from `offset` after the rows of a later snapshot are
    * sent. `findGap` must then also report a server that lacks those rows.
    */
-  withSnapshot?(offset: SourcePosition, snapshot: SourcePosition): SourcePosition
+  withSnapshot(offset: SourcePosition, snapshot: SourcePosition): SourcePosition
   /** The names that the tables of the catalog have in events. */
   listTables(): Promise<readonly string[]>
   openLog(state: LogState): Promise<ChangeLog>

@@ -25,6 +25,13 @@ export class GtidSet {
     this.#insert(gtid.slice(0, colon), number, number)
   }
 
+  isSupersetOf(other: GtidSet): boolean {
+    return other.#sources.entries().every(([source, intervals]) => {
+      const own = this.#sources.get(source) ?? []
+      return intervals.every(([first, last]) => own.some(([a, b]) => a <= first && last <= b))
+    })
+  }
+
   /** The highest GTID of each source, those with the most transactions first. */
   get ends(): string[] {
     return [...this.#sources]
