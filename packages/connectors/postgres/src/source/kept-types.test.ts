@@ -1,5 +1,5 @@
 import { tableVersionHeader } from '@naru/relational'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { keptTypes } from './kept-types.ts'
 import type { SourceContext } from './source-config.ts'
 import { microDuration } from './time-types.ts'
@@ -24,4 +24,17 @@ it.each([
     lastRecords: async () => records,
   } as unknown as SourceContext
   expect((await keptTypes(context, 's.t'))('term', microDuration)).toBe(expected)
+})
+
+it('logs once that a varbit column keeps the type without leading zeros', async () => {
+  const bits = 'io.debezium.data.Bits'
+  const warn = vi.fn()
+  const context = {
+    config: { 'topic.prefix': 'p' },
+    offset: async () => stateWith('flags', bits),
+    logger: { warn },
+  } as unknown as SourceContext
+  for (const column of ['flags', 'flags', 'added'])
+    expect((await keptTypes(context, 's.t'))(column, bits)).toBe(column === 'flags')
+  expect(warn.mock.calls).toMatchObject([['leading-zeros-dropped', { column: 'flags' }]])
 })

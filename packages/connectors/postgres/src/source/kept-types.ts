@@ -13,7 +13,23 @@ const answers = new WeakMap<SourceContext, Map<string, Promise<HasHad>>>()
 
 export function keptTypes(context: SourceContext, table: string): Promise<HasHad> {
   const byTable = answers.getOrInsertComputed(context, () => new Map())
-  return byTable.getOrInsertComputed(table, () => readKeptTypes(context, table))
+  return byTable.getOrInsertComputed(table, async () =>
+    warningOfBits(context, table, await readKeptTypes(context, table)),
+  )
+}
+
+/** Debezium's type has no length. It is logged once for each `varbit` column that keeps it. */
+function warningOfBits({ logger }: SourceContext, table: string, hasHad: HasHad): HasHad {
+  const logged = new Set<string>()
+  return (column, type) => {
+    const isKept = hasHad(column, type)
+    if (isKept && type === 'io.debezium.data.Bits' && !logged.has(column)) {
+      logged.add(column)
+      const hint = 'To get strings, rename the column or reset the offsets.'
+      logger.warn('leading-zeros-dropped', { table, column, hint })
+    }
+    return isKept
+  }
 }
 
 async function readKeptTypes(context: SourceContext, table: string): Promise<HasHad> {
