@@ -26,6 +26,8 @@ export async function openChannel(
   return new Client(formatAddress(address), channelCredentials, {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
+    // Like the connections of the Kafka protocol, which go to the same brokers.
+    'grpc.enable_http_proxy': 0,
     // The lookup of a TXT record would keep the process alive after the channel has been closed.
     'grpc.service_config_disable_resolution': 1,
     // grpc-js would send the address as the server name, which RFC 6066 §3 forbids.
