@@ -3,6 +3,7 @@ import {
   confirm,
   planLine,
   printRows,
+  shellWord,
   skipIfRequested,
   successLine,
   type View,
@@ -53,7 +54,11 @@ command.action(async (group, topics, options) => {
   if (await skipIfRequested({ type: groupType, view, options }, group)) return
   return withClient(options, operation, async (client) => {
     const described = await requireGroup(client, group, operation)
-    rejectShareGroup(described, operation, `Use \`naru queue delete ${group} --topic TOPIC\``)
+    rejectShareGroup(
+      described,
+      operation,
+      `Use \`naru queue delete ${shellWord(group)} --topic TOPIC\``,
+    )
     const { groups } = client.admin
     const offsets = (await groups.offsets(group)).filter((entry) => isSelected(entry, topics))
     const subject = `the offsets of ${group} in ${pluralize(offsets.length, 'partition')}`

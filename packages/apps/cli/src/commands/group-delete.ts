@@ -1,5 +1,5 @@
 import { pluralize } from '@naru/base'
-import { changeEach, confirm, planLine, successLine, type View } from '@naru/cli-kit'
+import { changeEach, confirm, planLine, shellWord, successLine, type View } from '@naru/cli-kit'
 import { withClient } from '@naru/cli-kit/client'
 import {
   clientCommand,
@@ -43,7 +43,7 @@ command.action((names, options) =>
     const operation = `delete group ${group}`
     return withClient(options, operation, async (client) => {
       const described = await requireGroup(client, group, operation)
-      rejectShareGroup(described, operation, `Use \`naru queue delete ${group}\``)
+      rejectShareGroup(described, operation, `Use \`naru queue delete ${shellWord(group)}\``)
       const { groups } = client.admin
       const offsets = (await groups.offsets(group)).length
       const subject = `${group} · offsets in ${pluralize(offsets, 'partition')}`

@@ -66,7 +66,7 @@ command.action((names, options) =>
       const queue = await requireQueue(client, group, operation)
       const partitions = queue.partitions.filter((entry) => entry.topic === (topic ?? entry.topic))
       if (topic !== undefined && partitions.length === 0) {
-        const hint = `\`naru queue describe ${group}\` shows its topics`
+        const hint = `\`naru queue describe ${shellWord(group)}\` shows its topics`
         throw usageError(`Cannot ${operation}: the queue has no start offsets there`, hint)
       }
       const { queues } = client.admin
