@@ -54,6 +54,9 @@ const regroup: Definition = (input) =>
 const tasksIn = (streams: KafkaStreams, state: string) =>
   streams.tasks.filter((task) => task.state === state)
 
+const processedBy = (streams: KafkaStreams) =>
+  streams.tasks.reduce((sum, { metrics }) => sum + (metrics?.processedRecords ?? 0), 0)
+
 async function countsOf(streams: KafkaStreams) {
   return Array.fromAsync(streams.store('counts').range(), ({ key, value }) => [key, value])
 }
@@ -230,7 +233,7 @@ describeOnNaruAndKafka((broker) => {
     const app = await application()
     const streams = await app.start(countInPlace, { ...exactlyOnce, commitIntervalMs: 5000 })
     await app.send()
-    await expectCounts(streams, 1)
+    await poll(() => processedBy(streams)).toBe(keys.length)
     await Promise.all([once(streams, 'recovery'), cli(['group', 'kick', app.id, '--all'])])
     await app.send()
     await poll(() => tasksIn(streams, 'running').map(({ lag }) => lag)).toEqual([0, 0])
@@ -609,13 +612,15 @@ describeOnNaruAndKafka((broker) => {
     expect((await stopped.catch((error) => error)).message).toMatch(/Offsets 0 to 0 .* deleted/)
   })
 
-  it('cannot commit what it had processed before it was fenced', async () => {
+  it('neither shows nor commits what it had processed before it was fenced', async () => {
     const { client } = broker
     const app = await application()
     const options = { ...exactlyOnce, commitIntervalMs: 30_000, transactionTimeoutMs: 60_000 }
     const streams = await app.start(countInPlace, options)
     await app.send()
-    await expectCounts(streams, 1)
+    await poll(() => processedBy(streams)).toBe(keys.length)
+    expect(await countsOf(streams)).toEqual([])
+    expect(await streams.store('counts').get('a')).toBeNull()
     const recovered = once(streams, 'recovery').then(() => streams.pause())
     const offsets = await fence(client, app.id)
     await recovered

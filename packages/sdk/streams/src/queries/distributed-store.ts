@@ -32,8 +32,8 @@ export interface StoreRouting {
 }
 
 /**
- * Queries all partitions of a store, on whichever instances they run. Results may include writes
- * that are not committed yet, and a scan is not a snapshot. Bounds are inclusive, and times are
+ * Queries all partitions of a store, on whichever instances they run. With `exactly_once`, the
+ * results have only committed writes. A scan is not a snapshot. Bounds are inclusive, and times are
  * epoch milliseconds. `fetch` and `fetchAll` are for window and session stores, and the other
  * methods for key-value stores; the wrong kind fails with a `TypeError`.
  *

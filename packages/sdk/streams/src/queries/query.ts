@@ -30,7 +30,7 @@ export interface Row extends StoreEntry<Binary, Binary> {
 
 export function selectKey(store: StateStore, key: Binary): Row[] {
   expectWindows(store.definition, false)
-  const { data: value, timestamp } = store.entry(keyValueId(key))
+  const { data: value, timestamp } = store.visibleEntry(keyValueId(key))
   return value === null ? [] : [{ key, value, timestamp }]
 }
 

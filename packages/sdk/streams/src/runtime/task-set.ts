@@ -443,6 +443,7 @@ export class TaskSet {
       onReady: wake,
       drainedInputs: this.#options.drainedInputs,
     })
+    if (producer.isTransactional) for (const { store } of local.replicas) store.isolateQueries()
     local.phase = { state: 'running', task, marks }
     if (this.#ends !== undefined) task.setEndOffsets(this.#ends)
     for (const input of inputs) {

@@ -91,6 +91,25 @@ export class WriteBehindCache {
     return item
   }
 
+  /** A dirty item as of the last commit. `persist` follows a commit, so its items are committed. */
+  committed<T extends CacheItem>(item: T, Item: new (id: Binary, stored: Binary | null) => T): T {
+    return this.#isPersisting ? item : new Item(item.id, this.#read(item.id))
+  }
+
+  /** The stored and the dirty IDs in `[from, to)`, in order. */
+  async *ids(from: Binary, to: Binary): AsyncGenerator<Binary> {
+    const dirty = this.#dirty.filter(({ id }) => id >= from && id < to).map(({ id }) => id)
+    dirty.sort()
+    let next = 0
+    for await (const key of this.#bytes.keys({ gte: toBuffer(from), lt: toBuffer(to) })) {
+      const id = toBinary(key)
+      while ((dirty[next] ?? id) < id) yield dirty[next++] as Binary
+      if (dirty[next] === id) next++
+      yield id
+    }
+    yield* dirty.slice(next)
+  }
+
   /** Must follow every change to an item. */
   markDirty(item: CacheItem): void {
     if (this.#isPersisting) throw new StateStoreError('A store was written during its checkpoint')

@@ -3,7 +3,7 @@ import { SeededRandom } from '@naru/fakes'
 import { describe, expect, it } from 'vitest'
 import { MemoryByteStore } from './byte-store.ts'
 import type { Journal } from './codec.ts'
-import { checkpointKey } from './key-layout.ts'
+import { checkpointKey, keyValueId } from './key-layout.ts'
 import { processorStores } from './processor-stores.ts'
 import { StateCache } from './state-cache.ts'
 import { type ChangelogRecord, StateStore } from './state-store.ts'
@@ -34,6 +34,51 @@ type Entries = Iterable<{ value: unknown }> | AsyncIterable<{ value: unknown }>
 const valuesOf = (entries: Entries) => Array.fromAsync(entries, ({ value }) => value)
 const keysOn = (bytes: MemoryByteStore) =>
   Array.fromAsync(bytes.keys({ gte: Buffer.of(), lt: Buffer.of(255) }))
+
+describe('isolated queries', () => {
+  it('see the last commit, also while it is written to disk (seed 2)', async () => {
+    const random = new SeededRandom(2)
+    const { raw, rows, view } = open(stores.keyValue('s', options))
+    raw.isolateQueries()
+    const keys = [...'abcdefgh']
+    const written = new Map<string, number | null>()
+    let committed = new Map(written)
+    for (let step = 1; step <= 500; step++) {
+      const key = keys[random.uint32() % keys.length]!
+      written.set(key, random.uint32() % 3 === 0 ? null : step)
+      rows.put(key, written.get(key))
+      if (random.uint32() % 5 === 0) {
+        const checkpoint = raw.checkpoint()
+        committed = new Map(written)
+        const { data } = raw.visibleEntry(keyValueId(key))
+        expect(JSON.parse(data ?? 'null')).toBe(committed.get(key))
+        await checkpoint
+      }
+      expect(await view.get(key)).toBe(committed.get(key) ?? null)
+      expect(await valuesOf(view.range())).toEqual(keys.flatMap((it) => committed.get(it) ?? []))
+    }
+  })
+
+  it('see a window close and expire only at a commit', async () => {
+    const { raw, windows, view } = open(
+      stores.window('s', { ...options, windowSizeMs: 10, retentionMs: 100 }),
+    )
+    let closed = -1
+    raw.maxVisibleTime = () => closed
+    raw.isolateQueries()
+    const visible = () => Promise.all([valuesOf(view.fetch('k')), valuesOf(view.fetchAll())])
+    windows.put('k', 'partial', 0)
+    await raw.checkpoint()
+    windows.put('k', 'final', 0)
+    closed = 0
+    expect(await visible()).toEqual([[], []])
+    await raw.checkpoint()
+    windows.put('k', 'open', 500)
+    expect(await visible()).toEqual([['final'], ['final']])
+    await raw.checkpoint()
+    expect(await visible()).toEqual([[], []])
+  })
+})
 
 describe('key-value store', () => {
   const definition = stores.keyValue('s', options)

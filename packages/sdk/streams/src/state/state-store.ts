@@ -54,6 +54,8 @@ export interface ChangelogRecord {
 
 type LoggedRecord = Required<Omit<ChangelogRecord, 'offset'>> & { readonly timestamp: number }
 
+type TimeRange = Readonly<Record<'min' | 'max', number>>
+
 interface Checkpoint {
   readonly layout: string
   readonly segmentMs: number
@@ -111,6 +113,8 @@ export class StateStore {
   /** The `time` of the last commit. */
   #loggedTime: number
   #hasNewWork = false
+  /** The `visibleTimes` of the last commit, if queries are isolated. */
+  #committedTimes: TimeRange | undefined
   /** The disk has no entry with a later time, so a new window costs no read. */
   #maxStoredTime: number
   /** No later record precedes this changelog offset. */
@@ -278,6 +282,7 @@ export class StateStore {
    */
   async checkpoint(offsets: readonly bigint[] = this.offsets): Promise<void> {
     const state = this.#state
+    this.#committedTimes &&= this.#currentTimes()
     const isDirty = this.#cache.dirty.length > 0 || this.#hasNewWork
     if (!isDirty && offsets.join() === state.offsets.join()) return
     this.#hasNewWork = false
@@ -385,17 +390,35 @@ export class StateStore {
     }
   }
 
-  /** Like `scan`, but needs no index: merges the engine's iterator with the unpersisted writes. */
-  async *scanAsync(from: Binary, to: Binary): AsyncGenerator<Entry> {
-    for await (const id of this.#mergedIds(from, to)) {
-      const entry = this.entry(id)
+  /** From now on, queries see only what has been committed. Nothing may be uncommitted yet. */
+  isolateQueries(): void {
+    this.#committedTimes = this.#currentTimes()
+  }
+
+  /** The earliest and the latest window start or session end that queries see. */
+  get visibleTimes(): TimeRange {
+    return this.#committedTimes ?? this.#currentTimes()
+  }
+
+  /** A copy of the entry that queries see. */
+  visibleEntry(id: Binary): Pick<Entry, 'id' | 'data' | 'timestamp'> {
+    const entry = this.entry(id)
+    const isHidden = entry.isDirty && this.#committedTimes !== undefined
+    const { data, timestamp } = isHidden ? this.#cache.committed(entry, Entry) : entry
+    return { id, data, timestamp }
+  }
+
+  /** Like `scan`, but for queries, and without an index. */
+  async *scanVisible(from: Binary, to: Binary) {
+    for await (const id of this.#cache.ids(from, to)) {
+      const entry = this.visibleEntry(id)
       if (entry.data !== null) yield entry
     }
   }
 
   /** The ID ranges that hold the unexpired entries of `key` with times in `[from, to]`. */
-  keyRanges(key: Binary, from: number, to: number) {
-    const earliest = Math.max(from, this.minLiveTime)
+  keyRanges(key: Binary, from: number, to: number, minTime = this.minLiveTime) {
+    const earliest = Math.max(from, minTime)
     return this.segmentsBetween(earliest, to).map((segment) => {
       const { prefix } = this.#segment(segment)
       const start = timedId(prefix, key, earliest, '')
@@ -407,19 +430,6 @@ export class StateStore {
     const first = this.#segmentAt(from)
     const last = this.#segmentAt(to)
     return this.#state.segments.filter((segment) => segment >= first && segment <= last)
-  }
-
-  async *#mergedIds(from: Binary, to: Binary): AsyncGenerator<Binary> {
-    const dirty = this.#cache.dirty.filter(({ id }) => id >= from && id < to).map(({ id }) => id)
-    dirty.sort()
-    let next = 0
-    for await (const key of this.#bytes.keys({ gte: toBuffer(from), lt: toBuffer(to) })) {
-      const id = toBinary(key)
-      while ((dirty[next] ?? id) < id) yield dirty[next++] as Binary
-      if (dirty[next] === id) next++
-      yield id
-    }
-    yield* dirty.slice(next)
   }
 
   #assign(entry: Entry, data: Binary | null, timestamp: number): void {
@@ -465,6 +475,10 @@ export class StateStore {
     state.firstOffsets ??= {}
     state.firstOffsets[number] = String(this.#position)
     return segment
+  }
+
+  #currentTimes(): TimeRange {
+    return { min: this.minLiveTime, max: this.maxVisibleTime?.() ?? Infinity }
   }
 
   #minLiveTimeAt(time: number): number {

@@ -7,10 +7,10 @@ import type { StoreDefinition, StoreOptions } from './store-definition.ts'
 import { type StoreEntry, windowOfId } from './typed-store.ts'
 
 /**
- * Read-only queries of one store partition. They see uncommitted writes, need no index, and may run
- * while the task is processing; a scan is not a snapshot. Bounds are inclusive, and times are epoch
- * milliseconds. `fetch` and `fetchAll` are for window and session stores, and the other methods for
- * key-value stores; the wrong kind fails with a `TypeError`.
+ * Read-only queries of one store partition. They need no index, and may run while the task is
+ * processing; a scan is not a snapshot. Bounds are inclusive, and times are epoch milliseconds.
+ * `fetch` and `fetchAll` are for window and session stores, and the other methods for key-value
+ * stores; the wrong kind fails with a `TypeError`.
  *
  * @example
  * ```ts
@@ -42,7 +42,7 @@ export class StoreView<K = unknown, V = unknown> {
   /** Like `get`, with the timestamp of the write. */
   async getEntry(key: K): Promise<StoreEntry<K, V> | null> {
     expectWindows(this.#store.definition, false)
-    const entry = this.#store.entry(keyValueId(await this.#encode(key)))
+    const entry = this.#store.visibleEntry(keyValueId(await this.#encode(key)))
     return (await this.#decode(key, entry)) ?? null
   }
 
@@ -51,7 +51,7 @@ export class StoreView<K = unknown, V = unknown> {
     expectWindows(this.#store.definition, false)
     const start = keyValueId(from === undefined ? '' : await this.#encode(from))
     const end = to === undefined ? keyValueEnd : successor(keyValueId(await this.#encode(to)))
-    for await (const entry of this.#store.scanAsync(start, end)) {
+    for await (const entry of this.#store.scanVisible(start, end)) {
       const result = await this.#decode(await this.#decodeKey(keyOfId(entry.id)), entry)
       if (result !== undefined) yield result
     }
@@ -60,7 +60,13 @@ export class StoreView<K = unknown, V = unknown> {
   /** The windows of `key` that start in `[from, to]`, or its sessions that overlap it, by time. */
   async *fetch(key: K, from = 0, to = Infinity): AsyncGenerator<StoreEntry<Windowed<K>, V>> {
     expectWindows(this.#store.definition, true)
-    const ranges = this.#store.keyRanges(await this.#encode(key), from, this.#maxTime(to))
+    const bytes = await this.#encode(key)
+    const ranges = this.#store.keyRanges(
+      bytes,
+      from,
+      this.#maxTime(to),
+      this.#store.visibleTimes.min,
+    )
     for (const { start, end } of ranges) yield* this.#windows(start, end, from, to)
   }
 
@@ -75,12 +81,12 @@ export class StoreView<K = unknown, V = unknown> {
 
   async *#windows(start: Binary, end: Binary, from: number, to: number) {
     // Read once, because the scan can have an older value of a window that closes meanwhile.
-    const maxTime = this.#store.maxVisibleTime?.() ?? Infinity
-    for await (const entry of this.#store.scanAsync(start, end)) {
+    const maxTime = this.#store.visibleTimes.max
+    for await (const entry of this.#store.scanVisible(start, end)) {
       const { key, time } = parseTimedId(entry.id)
       const window = windowOfId(this.#store.definition, entry.id)
-      if (time < Math.max(from, this.#store.minLiveTime) || time > maxTime || window.start > to)
-        continue
+      const minTime = Math.max(from, this.#store.visibleTimes.min)
+      if (time < minTime || time > maxTime || window.start > to) continue
       const result = await this.#decode({ key: await this.#decodeKey(key), window }, entry)
       if (result !== undefined) yield result
     }
@@ -99,7 +105,7 @@ export class StoreView<K = unknown, V = unknown> {
     return this.#serdes.keySerde.deserialize(toBuffer(key), this.#context(true))
   }
 
-  async #decode<Key>(key: Key, { data, timestamp }: Entry) {
+  async #decode<Key>(key: Key, { data, timestamp }: Pick<Entry, 'data' | 'timestamp'>) {
     if (data === null) return undefined
     const value = await this.#serdes.valueSerde.deserialize(toBuffer(data), this.#context(false))
     return { key, value, timestamp }
