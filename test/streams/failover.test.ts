@@ -9,7 +9,7 @@ import { smallInternalTopicSettings } from '../support/internal-topics.ts'
 
 const poll = <T>(read: () => T) => expect.poll(read, { timeout: 90_000 })
 
-it('time continues after a clean restart, and waits for the producers of a frozen leader', async () => {
+it('time continues after a clean restart, and waits for the producers of a frozen leader, also in a new instance', async () => {
   await using cluster = await launchTemporaryCluster({
     executable: executableOf('@naru/cli', import.meta.url),
     brokers: 3,
@@ -33,14 +33,19 @@ it('time continues after a clean restart, and waits for the producers of a froze
   builder.stream('clicks').groupByKey().windowedBy({ type: 'tumbling', sizeMs: 1000 }).count()
   const events: string[] = []
   const late: unknown[] = []
-  await using streams = new KafkaStreams(builder.build(), {
-    applicationId: 'counts',
-    bootstrap,
-    stateDir: join(cluster.directory, 'state'),
-    logger: { ...silentLogger, warn: (event) => void events.push(event) },
-    onLateRecord: (record) => late.push(record),
-  })
-  await streams.start()
+  await using instances = new AsyncDisposableStack()
+  const startInstance = async () => {
+    const instance = new KafkaStreams(builder.build(), {
+      applicationId: 'counts',
+      bootstrap,
+      stateDir: join(cluster.directory, 'state'),
+      logger: { ...silentLogger, warn: (event) => void events.push(event) },
+      onLateRecord: (record) => late.push(record),
+    })
+    await instances.use(instance).start()
+    return instance
+  }
+  let streams = await startInstance()
   const input = () => streams.tasks[0]?.inputs[0]
 
   const { leader: stopped } = await describe()
@@ -56,6 +61,9 @@ it('time continues after a clean restart, and waits for the producers of a froze
     await using _pause = await control.pause(frozen)
     await send(60)
     await poll(() => events).toContain('streams-silent-leader')
+    await poll(input).toMatchObject({ lag: 0, formerLeader: frozen })
+    await streams.close()
+    streams = await startInstance()
     await poll(input).toMatchObject({ lag: 0, formerLeader: frozen })
     // As from a second producer, which has waited longer for the frozen broker.
     await send(2)

@@ -96,6 +96,8 @@ describe('a partition whose leader was replaced', () => {
   function afterFailover(define: Parameters<typeof start>[0], options: Partial<TaskOptions> = {}) {
     const end = { at: Infinity, offset: 1000n }
     const failovers: TaskOptions['failovers'] = {
+      changeCount: 0,
+      fieldAt: () => '',
       formerLeaderAt: (_, offset) => (offset < end.offset ? 2 : undefined),
       endedAt: () => end.at,
     }

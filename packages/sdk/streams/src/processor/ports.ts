@@ -145,6 +145,10 @@ export interface FailoverStatus {
    * not have, and -Infinity if no leader has changed.
    */
   endedAt(topic: string): number
+  /** The field to commit with `offset`, by which another instance resumes the wait. */
+  fieldAt(partition: TopicPartition, offset: bigint): string
+  /** Grows when a failover begins or ends. Each task then commits its fields again. */
+  readonly changeCount: number
 }
 
 export interface TaskOffset {

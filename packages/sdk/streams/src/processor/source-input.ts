@@ -11,7 +11,6 @@ import type { Step } from './step-runner.ts'
  * event time, and the idle detector decides whether other inputs must wait while it is empty.
  */
 export class SourceInput implements Input {
-  readonly metadata = ''
   time = -1
   readonly #queue: InputQueue
   readonly #idleness: Idleness
@@ -19,6 +18,7 @@ export class SourceInput implements Input {
   /** Undefined if the task does not follow event time. */
   readonly #clock: PartitionClock | undefined
   readonly #upstream: TaskOptions['upstream']
+  readonly #failovers: TaskOptions['failovers']
 
   constructor(queue: InputQueue, idleness: Idleness, options: TaskOptions) {
     const { topic, partition } = queue
@@ -28,10 +28,15 @@ export class SourceInput implements Input {
     this.#idleDetector = new IdleDetector(idleness, topic, (ends) => ends.endOf(topic, partition))
     this.#clock = timing && new PartitionClock(queue, timing, idleness, options)
     this.#upstream = options.subtopology.time && options.upstream
+    this.#failovers = options.failovers
   }
 
   get topic(): string {
     return this.#queue.topic
+  }
+
+  get metadata(): string {
+    return this.#failovers?.fieldAt(this.#queue, this.position) ?? ''
   }
 
   get partitionTime(): number {

@@ -46,6 +46,8 @@ export class StreamTask {
   /** The step of the last input record. */
   #lastInput: Step | undefined
   #hasStoppedAtRecord = false
+  /** The `changeCount` of the failovers at the last flush. */
+  #failoverChanges = 0
 
   constructor(options: TaskOptions) {
     const { subtopology, committed = [] } = options
@@ -186,8 +188,10 @@ export class StreamTask {
   addRecords(topic: string, records: readonly InputRecord[], progress: FetchProgress): void {
     const input = this.#input(topic)
     const { nextOffset } = input
-    input.add(records, progress, this.#scope.options.clock.monotonic())
-    this.#hasUncommittedWork ||= input.nextOffset !== nextOffset
+    const { clock, failovers } = this.#scope.options
+    input.add(records, progress, clock.monotonic())
+    this.#hasUncommittedWork ||=
+      input.nextOffset !== nextOffset || (failovers?.changeCount ?? 0) > this.#failoverChanges
   }
 
   /** Applies the error policy to missing input, before any further record or commit. */
@@ -241,6 +245,7 @@ export class StreamTask {
     this.#assertFlushed()
     this.#hasUncommittedWork = false
     this.#scope.isCommitRequested = false
+    this.#failoverChanges = options.failovers?.changeCount ?? 0
     const sortingTimes = this.#scope.sortingTimes.map((timeOf) => timeOf())
     const pendingTime = pendingWork.size > 0 ? 0 : Math.min(...sortingTimes)
     const fields = this.#constantFields + encodePendingTime(pendingTime)

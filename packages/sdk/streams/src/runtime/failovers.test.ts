@@ -7,7 +7,9 @@ import { Failovers } from './failovers.ts'
 /** A topic with two partitions on brokers 1 and 2, which were both fetched up to offset 10. */
 function start() {
   const clock = new SimulatedClock()
-  const failovers = new Failovers({ applicationId: 'app', clock, logger: silentLogger })
+  const config = { applicationId: 'app', clock, logger: silentLogger }
+  let failovers = new Failovers(config)
+  let committed: { topic: string; partition: number; metadata: string }[] = []
   const partitions = [1, 2].map((leader, partition) => {
     return { partition, leader, leaderEpoch: 0, replicas: [], isr: [] }
   })
@@ -19,6 +21,8 @@ function start() {
       signal: session.signal,
       viewsOf: (name) => [{ name, topicId: cluster.topicId, partitions }],
       addressOf: (port) => ({ host: 'broker', port }),
+      brokers: async () => [1, 2, 3].map((port) => ({ nodeId: port, host: 'broker', port })),
+      committed: async () => committed,
       lastFetchOf: () => (fetchedAtMs === undefined ? undefined : { fetchedAtMs, endOffset: 10n }),
       isSilent: async ({ port }) => port === cluster.silentBroker,
       async endOffsetsOf() {
@@ -40,6 +44,22 @@ function start() {
       Object.assign(partitions[0]!, { leader, leaderEpoch: partitions[0]!.leaderEpoch + 1 })
       if (leader >= 0 && fetchedAtMs !== undefined) fetchedAtMs = clock.monotonic()
       failovers.update()
+    },
+    commit(offsets: readonly bigint[], rewrite = (field: string) => field) {
+      committed = offsets.map((offset, partition) => {
+        const at = { topic: 'a', partition }
+        return { ...at, metadata: `naru1 5${rewrite(failovers.fieldAt(at, offset))} since=5` }
+      })
+    },
+    adopt: () => failovers.adopt(committed),
+    async restartInstance() {
+      session.abort()
+      session = new AbortController()
+      fetchedAtMs = undefined
+      failovers = new Failovers(config)
+      follow()
+      await failovers.recall()
+      failovers.adopt(committed)
     },
     restartSession() {
       session.abort()
@@ -146,5 +166,60 @@ it('forgets the offsets of a topic that was recreated', async () => {
   elect(3)
   cluster.topicId = 'second'
   failovers.update()
+  expect(formerLeaderAt(10n)).toBeUndefined()
+})
+
+it.each(['before', 'after'])(
+  'resumes the wait of an instance that stopped %s the election',
+  async (stop) => {
+    const { cluster, wait, elect, commit, restartInstance, formerLeaderAt } = start()
+    cluster.silentBroker = 1
+    commit([5n, 5n])
+    elect(3)
+    if (stop === 'after') commit([15n, 5n])
+    await restartInstance()
+    await wait(60_000)
+    commit([15n, 5n])
+    await restartInstance()
+    await wait(60_000)
+    const holds = () => [formerLeaderAt(15n), formerLeaderAt(9n, 1), formerLeaderAt(10n, 1)]
+    expect(holds()).toEqual([1, undefined, 1])
+    cluster.silentBroker = -1
+    await wait(11_001)
+    expect(holds()).toEqual([undefined, undefined, undefined])
+  },
+)
+
+it('waits after a restart only if a task has not passed the delayed rows', async () => {
+  const { cluster, wait, elect, commit, restartInstance, formerLeaderAt } = start()
+  elect(3)
+  cluster.endOffset = 20n
+  await wait(1000)
+  commit([20n, 15n])
+  await restartInstance()
+  await wait(11_000)
+  expect([formerLeaderAt(19n, 1), formerLeaderAt(20n, 1)]).toEqual([1, undefined])
+  commit([20n, 20n])
+  await restartInstance()
+  expect(formerLeaderAt(20n)).toBeUndefined()
+})
+
+it('stops a task that it takes over at the rows that an ended failover has delayed', async () => {
+  const { failovers, cluster, wait, elect, commit, adopt, restartSession, formerLeaderAt } = start()
+  commit([5n, 5n])
+  restartSession()
+  failovers.retain([])
+  elect(3)
+  cluster.endOffset = 20n
+  await wait(1000)
+  adopt()
+  expect([9n, 10n, 20n].map((at) => formerLeaderAt(at))).toEqual([undefined, 1, undefined])
+})
+
+it('starts without a wait from offsets that name no leader', async () => {
+  const { elect, commit, restartInstance, formerLeaderAt } = start()
+  commit([5n, 5n], () => '')
+  elect(3)
+  await restartInstance()
   expect(formerLeaderAt(10n)).toBeUndefined()
 })

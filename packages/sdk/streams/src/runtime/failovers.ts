@@ -23,8 +23,12 @@
  * A planned change, as for a restart or a preferred leader, needs no rule of its own. The former
  * leader responds at once and the last fetch is recent, so all steps take a moment. Slowness alone
  * never starts a failover.
+ *
+ * Each offset is committed with the leader that its task knew, and with the failovers that it had
+ * yet to pass. A new instance compares those with the current leaders, and so also waits for a
+ * change that happened while no instance was running.
  */
-import { type Address, sleep } from '@naru/base'
+import { type Address, max, min, sleep } from '@naru/base'
 import { NaruError, type TopicPartition, type TopicView } from '@naru/client'
 import { type FailoverStatus, maxFailoverMs } from '../processor/ports.ts'
 import type { StreamsConfig } from './config.ts'
@@ -41,6 +45,8 @@ export interface LastFetch {
   readonly endOffset: bigint
 }
 
+type Committed = TopicPartition & { readonly metadata: string | null }
+
 /** The cluster as one session sees it. */
 export interface FailoverPorts {
   /** Aborts when the session ends. */
@@ -48,6 +54,10 @@ export interface FailoverPorts {
   /** The cached metadata of each client. A client knows of a leader before it reads from it. */
   viewsOf(topic: string): readonly (TopicView | undefined)[]
   addressOf(brokerId: number): Address | undefined
+  /** Includes those that the cluster has fenced. */
+  brokers(): Promise<readonly (Address & { readonly nodeId: number })[]>
+  /** The offsets of all tasks of the application. */
+  committed(): Promise<readonly Committed[]>
   lastFetchOf(partition: TopicPartition): LastFetch | undefined
   isSilent(address: Address): Promise<boolean>
   endOffsetsOf(topic: string): Promise<ReadonlyMap<number, bigint>>
@@ -65,14 +75,18 @@ interface Partition {
   lastFetch: LastFetch | undefined
 }
 
-interface Failover {
+interface LeaderChange {
   readonly formerLeader: number
+  /** Undefined if it must be looked up. */
   readonly address: Address | undefined
-  /** This and `lastFetchAt` are on the monotonic clock. */
-  readonly noticedAt: number
+  /** This and `noticedAt` are on the monotonic clock. */
   readonly lastFetchAt: number
+}
+
+interface Failover extends LeaderChange {
+  readonly noticedAt: number
   /** By partition. Undefined for those that this instance was not reading. */
-  readonly startOffsets: readonly (bigint | undefined)[]
+  readonly startOffsets: (bigint | undefined)[]
   endOffsets: ReadonlyMap<number, bigint> | undefined
 }
 
@@ -90,9 +104,11 @@ type Config = Pick<StreamsConfig, 'applicationId' | 'clock' | 'logger'>
 
 /** Outlives sessions, because the failure of a broker often ends one. */
 export class Failovers implements FailoverStatus {
+  changeCount = 0
   readonly #config: Config
   readonly #topics = new Map<string, Topic>()
   #session: { readonly names: readonly string[]; readonly ports: FailoverPorts } | undefined
+  #hasRecalled = false
 
   constructor(config: Config) {
     this.#config = config
@@ -106,6 +122,44 @@ export class Failovers implements FailoverStatus {
         this.#awaitProducers(name, topic, failover, ports).catch(ports.fail)
     }
     this.update()
+  }
+
+  /** Begins the failovers that earlier instances have missed or not finished. Follows `follow`. */
+  async recall(): Promise<void> {
+    if (this.#hasRecalled || !this.#session?.names.length) return
+    const { ports } = this.#session
+    const committed = Map.groupBy(await ports.committed(), ({ topic }) => topic)
+    this.update()
+    for (const [name, topic] of this.#topics) {
+      const formerLeaders = (committed.get(name) ?? []).flatMap(({ partition, metadata }) => {
+        const field = parseField(metadata)
+        if (field === undefined) return []
+        const hasChanged = field.leaderEpoch < (topic.partitions[partition]?.leaderEpoch ?? -1)
+        return hasChanged ? [field.leader, ...field.formerLeaders] : field.formerLeaders
+      })
+      // The address is not committed, or whoever may commit could obtain the client's credentials.
+      // How long producers have failed is unknown, so they get the longest backoff.
+      for (const formerLeader of new Set(formerLeaders))
+        this.#begin(
+          name,
+          topic,
+          { formerLeader, address: undefined, lastFetchAt: -Infinity },
+          ports,
+        )
+    }
+    this.#hasRecalled = true
+  }
+
+  /** Takes over the end offsets that the previous owner of a task had seen. */
+  adopt(committed: readonly Committed[]): void {
+    for (const { topic: name, partition, metadata } of committed) {
+      const { endOffset } = parseField(metadata) ?? {}
+      const topic = this.#topics.get(name)
+      const known = topic?.partitions[partition]
+      if (endOffset === undefined || topic === undefined || known === undefined) continue
+      known.lastFetch ??= { fetchedAtMs: this.#config.clock.monotonic(), endOffset }
+      for (const { startOffsets } of topic.failovers) startOffsets[partition] ??= endOffset
+    }
   }
 
   /** Looks for new leaders, without I/O. Call it before tasks get records or end offsets. */
@@ -135,14 +189,23 @@ export class Failovers implements FailoverStatus {
     // This runs for each record, and almost all of them follow the last failover.
     if (topic.endedAt < Infinity && offset >= (topic.endOffsets?.get(partition) ?? 0n))
       return undefined
-    for (const failover of topic.failovers) {
-      const start = failover.startOffsets[partition]
-      if (start !== undefined && offset < start) continue
-      // Without a start, an ended failover would stop the time of a backlog of any length.
-      const end = start === undefined ? 0n : (failover.endOffsets?.get(partition) ?? 0n)
-      if (isPending(failover) || offset < end) return failover.formerLeader
-    }
-    return undefined
+    return topic.failovers.find(
+      (it) => isAhead(it, partition, offset) && offset >= (it.startOffsets[partition] ?? 0n),
+    )?.formerLeader
+  }
+
+  /** For example, ` leader=3,7,120,1`: broker 3 in epoch 7, and from offset 120, a wait for 1. */
+  fieldAt({ topic: name, partition }: TopicPartition, offset: bigint): string {
+    const topic = this.#topics.get(name)
+    const known = topic?.partitions[partition]
+    if (topic === undefined || known === undefined) return ''
+    const ahead = topic.failovers.filter((it) => isAhead(it, partition, offset))
+    const endOffset = ahead.reduce(
+      (first, { startOffsets }) => min(first, startOffsets[partition] ?? offset),
+      known.lastFetch?.endOffset ?? offset,
+    )
+    const formerLeaders = new Set(ahead.map(({ formerLeader }) => formerLeader))
+    return ` leader=${[known.leader, known.leaderEpoch, endOffset, ...formerLeaders].join()}`
   }
 
   endedAt(name: string): number {
@@ -169,25 +232,24 @@ export class Failovers implements FailoverStatus {
       }
     }
     if (former.length === 0) return
-    for (const lost of Map.groupBy(former, ({ leader }) => leader).values())
-      this.#begin(name, topic, lost, ports)
+    const now = this.#config.clock.monotonic()
+    for (const [formerLeader, lost] of Map.groupBy(former, ({ leader }) => leader)) {
+      const lastFetchAt = Math.min(...lost.map(({ lastFetch }) => lastFetch?.fetchedAtMs ?? now))
+      this.#begin(name, topic, { formerLeader, address: lost[0]?.address, lastFetchAt }, ports)
+    }
   }
 
-  /** @param lost The partitions that one broker has lost, as they were before. */
-  #begin(name: string, topic: Topic, lost: readonly Partition[], ports: FailoverPorts): void {
-    const { leader: formerLeader, address } = lost[0] as Partition
-    const noticedAt = this.#config.clock.monotonic()
+  #begin(name: string, topic: Topic, change: LeaderChange, ports: FailoverPorts): void {
     const failover = {
-      formerLeader,
-      address,
-      noticedAt,
-      lastFetchAt: Math.min(...lost.map(({ lastFetch }) => lastFetch?.fetchedAtMs ?? noticedAt)),
+      ...change,
+      noticedAt: this.#config.clock.monotonic(),
       startOffsets: topic.partitions.map(({ lastFetch }) => lastFetch?.endOffset),
       endOffsets: undefined,
     }
     const ended = topic.failovers.filter((it) => !isPending(it)).slice(-maxEndedFailovers)
     topic.failovers = [...ended, ...topic.failovers.filter(isPending), failover]
     topic.endedAt = Infinity
+    this.changeCount++
     this.#awaitProducers(name, topic, failover, ports).catch(ports.fail)
   }
 
@@ -203,6 +265,7 @@ export class Failovers implements FailoverStatus {
         failover.endOffsets = await ports.endOffsetsOf(name)
         topic.endOffsets = failover.endOffsets
         if (!topic.failovers.some(isPending)) topic.endedAt = clock.monotonic()
+        this.changeCount++
         return ports.wake()
       } catch (err) {
         if (!NaruError.is(err)) throw err
@@ -211,12 +274,14 @@ export class Failovers implements FailoverStatus {
     }
   }
 
-  async #awaitFormerLeader(topic: string, failover: Failover, { signal, isSilent }: FailoverPorts) {
+  async #awaitFormerLeader(topic: string, failover: Failover, ports: FailoverPorts) {
     const { applicationId, clock, logger } = this.#config
-    const { address, formerLeader: brokerId, noticedAt } = failover
-    if (address === undefined) return
+    const { formerLeader: brokerId, noticedAt } = failover
+    const { signal } = ports
+    if (brokerId < 0) return
     for (let attempts = 0; clock.monotonic() < noticedAt + maxFailoverMs; attempts++) {
-      if (!(await isSilent(address)) || signal.aborted) return
+      const address = failover.address ?? (await findBroker(ports, brokerId))
+      if ((address !== undefined && !(await ports.isSilent(address))) || signal.aborted) return
       if (attempts === 0) logger.warn('streams-silent-leader', { applicationId, topic, brokerId })
       await sleep(clock, retryDelayMs, signal)
     }
@@ -224,3 +289,33 @@ export class Failovers implements FailoverStatus {
 }
 
 const isPending = ({ endOffsets }: Failover) => endOffsets === undefined
+
+/** Whether a task at `offset` has yet to pass the rows that a failover may have delayed. */
+function isAhead({ startOffsets, endOffsets }: Failover, partition: number, offset: bigint) {
+  if (endOffsets === undefined) return true
+  // Without a start, an ended failover would stop the time of a backlog of any length.
+  const start = startOffsets[partition]
+  return start !== undefined && max(start, offset) < (endOffsets.get(partition) ?? 0n)
+}
+
+/** Undefined for the offsets of an earlier release, or of a tool that resets them. */
+function parseField(metadata: string | null) {
+  const match = / leader=(-?\d+),(-?\d+),(\d+)((?:,-?\d+)*)/.exec(metadata ?? '')
+  if (match === null) return undefined
+  const [, leader, leaderEpoch, endOffset = '', formerLeaders = ''] = match
+  return {
+    leader: Number(leader),
+    leaderEpoch: Number(leaderEpoch),
+    endOffset: BigInt(endOffset),
+    formerLeaders: formerLeaders.split(',').slice(1).map(Number),
+  }
+}
+
+async function findBroker(ports: FailoverPorts, brokerId: number): Promise<Address | undefined> {
+  try {
+    return (await ports.brokers()).find(({ nodeId }) => nodeId === brokerId)
+  } catch (error) {
+    if (!NaruError.is(error)) throw error
+    return undefined
+  }
+}

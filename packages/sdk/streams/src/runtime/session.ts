@@ -142,7 +142,7 @@ export class Session {
 
   /** Runs until `stop` aborts, then commits and leaves the group. */
   async run(stop: AbortSignal): Promise<void> {
-    const { config, directory } = this.#options
+    const { config, directory, failovers } = this.#options
     stop.addEventListener('abort', this.wake, { signal: this.#ended.signal })
     try {
       this.#followLeaders()
@@ -151,6 +151,7 @@ export class Session {
       // joining and failing would prevent it.
       await this.#marks.check(this.#consumer)
       await checkOffsetsNotLost(this.#client, this.#consumer, this.deployment, config)
+      await failovers.recall()
       await this.tasks.openGlobalStores()
       this.group.run().catch(this.#fail)
       this.#maintenance.run(config, directory, this.#ended.signal).catch(this.#fail)
@@ -249,7 +250,8 @@ export class Session {
 
   /** Only the topics of tasks that follow event time can have late rows, here or downstream. */
   #followLeaders(): void {
-    const { failovers, inputClient } = this.#options
+    const { config, failovers, inputClient } = this.#options
+    const { admin } = this.#client
     const { subtopologies, inputTopics } = this.deployment.plan
     const timed = subtopologies.flatMap(({ timedSources }) => [...timedSources.keys()])
     const own = this.#client[batchApi]
@@ -259,6 +261,8 @@ export class Session {
       signal: this.#ended.signal,
       viewsOf: (topic) => clients.map((client) => client.cachedTopic(topic)),
       addressOf: (brokerId) => own.addressOf(brokerId),
+      brokers: async () => (await admin.cluster.describe()).brokers,
+      committed: () => admin.groups.offsets(config.applicationId, { requireStable: false }),
       lastFetchOf: (partition) => this.#consumer.lastFetchOf(partition),
       isSilent: (address) => own.isSilent(address),
       endOffsetsOf: (topic) => this.#client.offsets(topic, 'latest', undefined, 'read_uncommitted'),

@@ -28,13 +28,14 @@ import {
 } from '@naru/client'
 import { clientTracing, startOf } from '@naru/client/internal'
 import { FutureLimit } from '../processor/future-limit.ts'
-import type { EndOffsets, FailoverStatus, TaskOffset, TaskOptions } from '../processor/ports.ts'
+import type { EndOffsets, TaskOffset, TaskOptions } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { Alignment } from './alignment.ts'
 import type { TaskAssignment } from './assignor.ts'
 import type { StreamsConfig } from './config.ts'
 import { checkUnchanged, type Deployment, guardedTopicsOf, type TaskSpec } from './deployment.ts'
+import type { Failovers } from './failovers.ts'
 import { StaleAssignmentError } from './failures.ts'
 import type { LocalState, Replica, Restoration } from './local-state.ts'
 import { type LocalTask, type RestoringPhase, statusOf, type TaskStatus } from './local-task.ts'
@@ -60,7 +61,7 @@ interface TaskSetOptions {
   readonly producer: StreamsProducer
   readonly state: LocalState
   readonly marks: PositionMarks
-  readonly failovers: FailoverStatus
+  readonly failovers: Failovers
   readonly committedOffsets: Map<string, bigint>
   readonly drainedInputs?: TaskOptions['drainedInputs']
   readonly wake: () => void
@@ -427,6 +428,7 @@ export class TaskSet {
     )
     const replicas = [...local.replicas, ...this.#globals]
     this.#onCommitted(committed)
+    this.#options.failovers.adopt(committed)
     const task = new StreamTask({
       ...config,
       sourceTimes: this.sourceTimes,
