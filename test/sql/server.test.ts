@@ -439,9 +439,6 @@ describe('persistent queries', () => {
     )
     const best = () => queryRows(server, "SELECT v FROM best WHERE k = 'a'")
     await expect.poll(best, poll).toEqual([[10]])
-    // A pull query sees the row before it is written.
-    const written = async () => [...(await client.offsets('BEST', 'latest')).values()].some(Boolean)
-    await expect.poll(written, poll).toBe(true)
     const { queryId } = commandStatus
     await executeSql(server, `PAUSE ${queryId};`)
     const [{ warnings }] = await executeSql(

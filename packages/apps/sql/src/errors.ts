@@ -41,6 +41,8 @@ export type ErrorCode =
   | 'SCHEMA_MISMATCH'
   | 'SCHEMA_NOT_FOUND'
   | 'TOPIC_MISMATCH'
+  | 'TOPIC_NOT_EMPTY'
+  | 'INCOMPLETE_TABLE'
   | 'INCOMPATIBLE_UPGRADE'
 
 /** A range of the statement's text, in UTF-16 code units. `end` is exclusive. */

@@ -2,6 +2,7 @@
 import { semanticsOf } from './semantics.ts'
 
 export const offsetResetKey = 'ksql.streams.auto.offset.reset'
+export const startChecksKey = 'naru.query.start.checks.enable'
 
 export function startPositionOf(
   kind: 'persistent' | 'push',

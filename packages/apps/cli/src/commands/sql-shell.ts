@@ -29,6 +29,7 @@ export const command = new Command('shell')
   .optionsGroup('Batch options:')
   .option('--batch', 'query the current content of topics, streams and tables with DuckDB')
   .option('--no-catalog', "ignore the SQL server's streams and tables")
+  .option('--no-start-checks', 'read a table even if its topic has lost rows')
   .option('-o, --output <file>', 'write the last result to a .parquet or .csv file')
   .option('--memory <MiB>', 'memory for DuckDB before it spills', integer('--memory', 128), 256)
   .option('-b, --bootstrap <address>', 'brokers to connect to (default: localhost:9092 to 9094)')
@@ -55,9 +56,9 @@ command.action(async (options) => {
     script === undefined ? runShell(engine) : runScript(engine, script)
   const connect = () => new ServerConnection(options)
   if (!options.batch) return use(new ServerEngine(connect(), printer))
-  const catalogServer = options.catalog
-    ? { connect, isDefault: givenAddress(endpoints.sql, options.server, options) === undefined }
-    : undefined
+  const isDefault = givenAddress(endpoints.sql, options.server, options) === undefined
+  const { catalog, startChecks } = options
+  const catalogServer = catalog ? { connect, isDefault, startChecks } : undefined
   const { withBatchEngine } = await import('../sql/batch-engine.ts')
   await withBatchEngine(
     { ...options, catalogServer, output: options.output, format: 'table' },

@@ -2,7 +2,12 @@
 import { Failure, usageError, warn } from '@naru/cli-kit'
 import type { Client } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
-import { type Source, sourceReader } from '@naru/sql/source-reader'
+import {
+  checkWholeTables,
+  hasDeletedRecords,
+  type Source,
+  sourceReader,
+} from '@naru/sql/source-reader'
 import type { Catalog, CatalogEntry } from '@naru/sql-batch'
 import type { ServerConnection } from './server-connection.ts'
 
@@ -11,6 +16,8 @@ export interface CatalogServer {
   readonly connect: () => ServerConnection
   /** Whether the URL is only the default, which need not have a server. */
   readonly isDefault: boolean
+  /** Whether a table that has lost rows is rejected. */
+  readonly startChecks: boolean
 }
 
 interface Listed {
@@ -21,7 +28,7 @@ interface Listed {
 
 /** The server shows only what the user may describe. It sends definitions, and no records. */
 export function serverCatalog(
-  { connect, isDefault }: CatalogServer,
+  { connect, isDefault, startChecks }: CatalogServer,
   client: Client,
   registry: SchemaRegistryClient | undefined,
 ): Catalog {
@@ -36,8 +43,14 @@ export function serverCatalog(
         `DESCRIBE \`${name.replaceAll('`', '``')}\`;`,
         signal,
       )
-      if (definition?.topic === topic) return sourceReader(definition, registry)
-      throw new Failure('SQL_REJECTED', `The SQL server has no current definition of ${name}`)
+      if (definition?.topic !== topic)
+        throw new Failure('SQL_REJECTED', `The SQL server has no current definition of ${name}`)
+      const environment = {
+        properties: {},
+        hasDeletedRecords: () => hasDeletedRecords(client, topic),
+      }
+      if (startChecks) await checkWholeTables([definition], environment, 'add --no-start-checks.')
+      return sourceReader(definition, registry)
     },
   })
   const list = async (signal: AbortSignal) => {

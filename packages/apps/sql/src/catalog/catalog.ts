@@ -7,7 +7,7 @@ import { didYouMean, SqlError } from '../errors.ts'
 import type { Name } from '../parser/ast.ts'
 import { formatName, type SqlType } from '../types/sql-type.ts'
 import type { Decisions } from './decisions.ts'
-import { withDisorder, withVersionWriters } from './lineage.ts'
+import { withDisorder, withFormerInputs, withVersionWriters } from './lineage.ts'
 import { isComputed, type Source } from './source.ts'
 import type { View, Views } from './views.ts'
 
@@ -103,8 +103,9 @@ export const emptyCatalog: Catalog = {
 /** A command is valid for the version of the catalog that it was planned against. */
 export function applyCommand(catalog: Catalog, command: Command): Catalog {
   const created = command.queries?.filter(([id]) => !catalog.queries.has(id)) ?? []
-  const sources = updated(catalog.sources, command.sources)
   const queries = withVersionWriters(updated(catalog.queries, command.queries), catalog.queries)
+  const declared = updated(catalog.sources, command.sources)
+  const sources = withFormerInputs({ sources: declared, queries }, catalog)
   return {
     sources: withDisorder({ sources, queries }, catalog.sources),
     views: updated(catalog.views, command.views),

@@ -1,5 +1,6 @@
 /**
- * Follows the topics by which persistent queries feed each other, and derives two flags:
+ * Follows the topics by which persistent queries feed each other, and derives the inputs of
+ * terminated queries, and two flags:
  *
  * `writesVersions`: a query normally caches a table's updates and writes only some. A join by event
  * time needs each version of a row, so the writers of a joined table must write all.
@@ -128,4 +129,20 @@ export function withDisorder(next: Streams, previous: Streams['sources']): Strea
     ...next.sources,
     ...changed.map(([name, source]) => [name, { ...source, isUnordered: true }] as const),
   ])
+}
+
+/** Sets `formerInputs`. A query that another replaces is continued, and so does not count. */
+export function withFormerInputs({ sources, queries }: Streams, previous: Streams) {
+  const isReplacement = queries.keys().some((id) => !previous.queries.has(id))
+  const ended = [...previous.queries.values()].filter(
+    ({ id }) => !isReplacement && !queries.has(id),
+  )
+  const changed = [...sources].flatMap(([name, source]) => {
+    const inputs = ended.flatMap((query) => (query.sink?.name === name ? query.sources : []))
+    const topics = new Set(previous.sources.get(name)?.formerInputs)
+    for (const { kind, topic } of inputs) if (kind === 'STREAM') topics.add(topic)
+    const isKnown = topics.size === (source.formerInputs?.length ?? 0)
+    return isKnown ? [] : [[name, { ...source, formerInputs: [...topics] }] as const]
+  })
+  return changed.length === 0 ? sources : new Map([...sources, ...changed])
 }

@@ -84,6 +84,8 @@ export interface Source {
   readonly delayMs?: number | undefined
   /** Whether a query has ever written this stream's topic out of order. Set by lineage.ts. */
   readonly isUnordered?: boolean | undefined
+  /** The topics from which terminated queries have written this stream. Set by lineage.ts. */
+  readonly formerInputs?: readonly string[] | undefined
   /** Created with `CREATE SOURCE`. */
   readonly isReadOnly: boolean
   /** Created with `CREATE SINK TABLE`, so that one query can insert into it. */

@@ -18,16 +18,11 @@ import { chooseOrder, keptOrder } from './output-order.ts'
 import { outputLagOf, outputTimeOf } from './output-time.ts'
 import { type AnalyzedQuery, analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
-import {
-  ignoredRowWarnings,
-  planStart,
-  repeatedRowWarnings,
-  staleRowWarnings,
-  startProperty,
-} from './query-start.ts'
+import { ignoredRowWarnings, planStart, startProperty } from './query-start.ts'
 import { schemasToRegister } from './registry-schemas.ts'
 import { withReplayRetention } from './replay-retention.ts'
 import * as rules from './source-rules.ts'
+import { checkEmptySink, checkWholeTables } from './start-checks.ts'
 import { planUpgrade } from './upgrade.ts'
 import { formatOf, sinkProperties, WithClause, withWrapping } from './with-clause.ts'
 
@@ -70,6 +65,7 @@ export async function planCreateAsSelect(
   const replay = await withReplayRetention(declared, plan.sources, start, environment)
   const createTopic = replay.topic
   const partitions = (topic ?? createTopic)?.partitions ?? 1
+  if (upgraded === undefined) await checkWholeTables(plan.sources, environment)
   if (running === undefined) checkDelay(sink, delayMs, catalog, environment.functions)
   const order = running
     ? keptOrder(running, clause)
@@ -98,8 +94,7 @@ export async function planCreateAsSelect(
   return {
     message: `Created query with ID ${query.id}${takeover ? `, which continues ${upgraded?.id}` : ''}`,
     warnings: [
-      ...(running ? [] : await staleRowWarnings(sink, environment)),
-      ...(running || start ? [] : await repeatedRowWarnings(sink, environment)),
+      ...(running ? [] : await checkEmptySink({ ...query, sink }, start, catalog, environment)),
       ...(running || start ? [] : await ignoredRowWarnings(plan, environment)),
       ...warnings,
       ...replay.warnings,

@@ -45,6 +45,7 @@ import {
 import type { Environment, StatementPlan } from './plan.ts'
 import { inferColumns, schemasToRegister, withSchemaIds, withTimeUnit } from './registry-schemas.ts'
 import * as rules from './source-rules.ts'
+import { checkWholeTables } from './start-checks.ts'
 import { formatOf, sourceProperties, WithClause, windowOf, withWrapping } from './with-clause.ts'
 
 const headersType = arrayOf(
@@ -123,8 +124,8 @@ export async function planCreateSource(
     environment,
   )
   if (existing !== undefined) rules.checkReplacement(checkNotDerived(existing, catalog), source)
-  const query =
-    isReadOnly && kind === 'TABLE' ? sourceTableQuery(source, catalog, environment) : undefined
+  const isQueryable = isReadOnly && kind === 'TABLE'
+  const query = isQueryable ? await sourceTableQuery(source, catalog, environment) : undefined
   return {
     message: `${kind === 'STREAM' ? 'Stream' : 'Table'} created`,
     command: { sources: [[name, source]], queries: query ? [[query.id, query]] : [] },
@@ -135,18 +136,19 @@ export async function planCreateSource(
   }
 }
 
-function sourceTableQuery(
+async function sourceTableQuery(
   table: Source,
   catalog: Catalog,
-  { properties }: Environment,
-): PersistentQuery {
+  environment: Environment,
+): Promise<PersistentQuery> {
   if (table.window !== undefined)
     throw new SqlError('INVALID_WINDOW', 'A source table cannot be windowed')
+  if (await environment.describeTopic(table.topic)) await checkWholeTables([table], environment)
   const id = rules.newQueryId(`CST_${table.name}`, catalog)
   return {
     id,
     statement: table.statement,
-    properties,
+    properties: environment.properties,
     sources: [table],
     types: [],
     stateVersion: currentStateVersion,

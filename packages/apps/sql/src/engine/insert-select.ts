@@ -10,8 +10,9 @@ import { chooseOrder } from './output-order.ts'
 import { excessLagOf, insertedTimeOf } from './output-time.ts'
 import { analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
-import { ignoredRowWarnings, planStart, staleRowWarnings, startProperty } from './query-start.ts'
+import { ignoredRowWarnings, planStart, startProperty } from './query-start.ts'
 import { newQueryId, titleOf } from './source-rules.ts'
+import { checkEmptySink, checkWholeTables } from './start-checks.ts'
 import { WithClause } from './with-clause.ts'
 
 export function findWritable(catalog: Catalog, target: Name): Source {
@@ -65,6 +66,7 @@ export async function planInsertSelect(
   const delayMs = (await validate(plan, sink, environment)).delayMs + excessLagOf(plan, target)
   const { start, warnings } = planStart(clause, plan, sink, catalog, environment)
   const partitions = (await environment.describeTopic(sink.topic))?.partitions ?? 1
+  await checkWholeTables(plan.sources, environment)
   checkDelay(target, delayMs, catalog, environment.functions)
   const query: PersistentQuery = {
     id: customId(clause, catalog) ?? newQueryId('INSERTQUERY', catalog),
@@ -87,7 +89,7 @@ export async function planInsertSelect(
   return {
     message: `Created query with ID ${query.id}`,
     warnings: [
-      ...(await staleRowWarnings(sink, environment)),
+      ...(await checkEmptySink({ ...query, sink }, start, catalog, environment)),
       ...(start ? [] : await ignoredRowWarnings(plan, environment)),
       ...(start ? [] : lateHistoryWarnings(target, catalog, environment.functions)),
       ...warnings,

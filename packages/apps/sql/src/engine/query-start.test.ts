@@ -41,20 +41,3 @@ it.each([
   const engine = await TestEngine.of(sources)
   expect((await engine.rejection(statement)).message).toContain(message)
 })
-
-it('warns of the rows in the topic of a table that is created again', async () => {
-  const engine = await TestEngine.of(sources)
-  Object.assign(engine.runtime, { hasRecords: async () => true })
-  const create = 'CREATE OR REPLACE TABLE totals AS SELECT k, SUM(v) AS n FROM orders GROUP BY k;'
-  expect((await engine.execute(create))?.warnings).toEqual([])
-  const plan = await engine.execute(`DROP TABLE totals; ${create}`)
-  expect(plan?.warnings).toEqual([expect.stringContaining('Topic TOTALS already has rows')])
-})
-
-it('warns that a stream whose topic has rows may get them again', async () => {
-  const engine = await TestEngine.of(sources)
-  Object.assign(engine.runtime, { hasRecords: async () => true })
-  const plan = await engine.execute('CREATE STREAM again AS SELECT * FROM orders;')
-  expect(plan?.warnings).toEqual([expect.stringContaining('Topic AGAIN already has rows')])
-  expect((await engine.execute(copy('2026-01-31')))?.warnings).toEqual([])
-})

@@ -109,24 +109,3 @@ export async function ignoredRowWarnings(
   }
   return []
 }
-
-/** A new query overwrites only the keys that it writes itself, and deletes no others. */
-export async function staleRowWarnings(sink: Source, environment: Environment): Promise<string[]> {
-  if (sink.kind !== 'TABLE' || !(await environment.hasRecords?.(sink.topic))) return []
-  return [
-    `Topic ${sink.topic} already has rows. Readers of ${sink.name} see them until the query writes the same keys. To start empty, run DROP TABLE ${sink.name} DELETE TOPIC, and create the table again.`,
-  ]
-}
-
-/** A stream that was dropped without its topic, and is created again, would get its rows twice. */
-export async function repeatedRowWarnings(
-  sink: Source,
-  environment: Environment,
-): Promise<string[]> {
-  const isReplay = startPositionOf('persistent', environment.properties) === 'earliest'
-  if (sink.kind !== 'STREAM' || !isReplay || !(await environment.hasRecords?.(sink.topic)))
-    return []
-  return [
-    `Topic ${sink.topic} already has rows, which the query may repeat, because it starts at the earliest record. To start empty, run DROP STREAM ${sink.name} DELETE TOPIC, and create the stream again.`,
-  ]
-}

@@ -9,6 +9,7 @@ import { type KeyedRecord, rowBuilder, timestampReader } from '../topology/sourc
 import { fingerprint } from '../types/compare.ts'
 import { structOf } from '../types/sql-type.ts'
 
+export { checkWholeTables, hasDeletedRecords } from './start-checks.ts'
 export type { Source }
 
 export interface SourceRow {

@@ -61,11 +61,11 @@ it('a drain survives a change in place, is no pause for START_FROM, and ends wit
   expect(queries().map((it) => [it.isPaused, it.drain])).toEqual([[false, undefined]])
 })
 
-it('a table that has lost records is not read again without START_FROM', async () => {
+it('a table that has lost records is read again only if that is accepted', async () => {
   Object.assign(engine.runtime, { hasDeletedRecords: async () => true })
-  const { message, hint } = await engine.rejection(lookup(', c.country'))
-  expect(message).toContain('deleted from customers')
-  const plan = await engine.execute(hint?.slice(hint.indexOf('\n')) as string)
+  expect((await engine.rejection(lookup(', c.country'))).code).toBe('INCOMPLETE_TABLE')
+  Object.assign(engine.runtime.properties, { 'naru.query.start.checks.enable': false })
+  const plan = await engine.execute(lookup(', c.country'))
   expect(plan?.start).toMatchObject({ queryId: id, mode: 'drain' })
 })
 

@@ -18,6 +18,7 @@ import { replan } from './compile-query.ts'
 import { hasState } from './output-order.ts'
 import type { Environment, QueryStart } from './plan.ts'
 import { handoverFrom, startProperty } from './query-start.ts'
+import { checkWholeTables } from './start-checks.ts'
 import { rewritten } from './stored-query.ts'
 
 type Statement = StatementOf<'createAsSelect'>
@@ -59,16 +60,14 @@ export async function planUpgrade(
     const hint = `To compute it from the start, run DROP ${name} DELETE TOPIC, and create it again.`
     throw new SqlError('INCOMPATIBLE_UPGRADE', `${problem}, nor its offsets`, { hint })
   }
-  const rejection = (reason: string) =>
-    new SqlError('INCOMPATIBLE_UPGRADE', `${problem}. ${reason}`, {
-      hint: `To continue at its offsets without that state, run:\n${restartOf(running, statement)}`,
-    })
-  if (hasStreamState(current) || hasStreamState(root))
-    throw rejection('Its sources, keys, joins, windows and aggregates must stay the same')
-  for (const topic of tables.intersection(topicsOfKind(running.sources, 'TABLE'))) {
-    if (await environment.hasDeletedRecords?.(topic))
-      throw rejection(`It may have rows of a table that have since been deleted from ${topic}`)
+  if (hasStreamState(current) || hasStreamState(root)) {
+    const message = `${problem}. Its sources, keys, joins, windows and aggregates must stay the same`
+    const hint = `To continue at its offsets without that state, run:\n${restartOf(running, statement)}`
+    throw new SqlError('INCOMPATIBLE_UPGRADE', message, { hint })
   }
+  // ksqlDB has no such handover, so its semantics do not skip the check.
+  const properties = { ...environment.properties, [semanticsKey]: 'standard' }
+  await checkWholeTables(sources, { ...environment, properties })
   return { topics: [...streams], ...handoverFrom(running, environment) }
 }
 

@@ -6,7 +6,7 @@ import { resolveConfig } from '@naru/service-kit/thread'
 import { type Properties, stateTtlKey } from '../catalog/catalog.ts'
 import { didYouMean, SqlError } from '../errors.ts'
 import { allSemantics, semanticsKey } from '../semantics.ts'
-import { offsetResetKey } from '../start-position.ts'
+import { offsetResetKey, startChecksKey } from '../start-position.ts'
 import {
   deadLetterTopicKey,
   failurePolicies,
@@ -49,6 +49,12 @@ export const queryKeys = {
     isCaseInsensitive: true,
     documentation:
       'Where a new query starts in a stream. If empty, a persistent query with standard semantics starts at the earliest record, and any other at the end.',
+  },
+  [startChecksKey]: {
+    type: 'boolean',
+    default: 'true',
+    documentation:
+      'With standard semantics, whether a new query is rejected if a table has lost rows, or if its sink already has some.',
   },
   'ksql.streams.processing.guarantee': {
     type: 'string',

@@ -9,6 +9,7 @@ import { compilePushQuery } from '../../engine/compile-query.ts'
 import { skippedVersionWarnings } from '../../engine/input-order.ts'
 import { checkTopics } from '../../engine/persistent-query.ts'
 import { isRowQuery } from '../../engine/row-query.ts'
+import { checkWholeTables, hasDeletedRecords } from '../../engine/start-checks.ts'
 import { startPositionOf } from '../../start-position.ts'
 import type { QueryTopology } from '../../topology/queries.ts'
 import { followUpstream } from '../cluster/hosted-queries.ts'
@@ -65,6 +66,15 @@ export async function queryTopology(
     return topic && { partitions: topic.partitions.length, replicas: 1 }
   }
   await checkTopics(query.sources, { ...environment, describeTopic })
+  // Joins and aggregates need all rows of a table, so a table starts at its end only if the query
+  // just filters and projects it.
+  const isCopy = isRowQuery(statement.query, environment.functions)
+  const isLatest = startPositionOf('push', properties) === 'latest'
+  const skipped = query.sources.filter(({ kind }) => isLatest && (isCopy || kind === 'STREAM'))
+  await checkWholeTables(
+    query.sources.filter((source) => !skipped.includes(source)),
+    { properties, hasDeletedRecords: (topic) => hasDeletedRecords(context.client, topic) },
+  )
   for (const message of skippedVersionWarnings(query.root, catalog))
     environment.log({ stage: 'warning', message, position: undefined })
   // Rows are sent before they could be committed, so transactions would not prevent duplicates.
@@ -74,14 +84,8 @@ export async function queryTopology(
     // Only persistent queries are authorized to write.
     'naru.query.late.rows.topic': '',
   })
-  if (startPositionOf('push', properties) === 'latest') {
-    // Joins and aggregates need all rows of a table, so a table starts at its end only if the query
-    // just filters and projects it.
-    const isCopy = isRowQuery(statement.query, environment.functions)
-    const skipped = query.sources.filter(({ kind }) => isCopy || kind === 'STREAM')
-    const topics = skipped.map(({ topic }) => topic)
-    await startAt(context, application.applicationId, topics, 'latest')
-  }
+  const topics = skipped.map(({ topic }) => topic)
+  await startAt(context, application.applicationId, topics, 'latest')
   streams.on('silentSource', (source) => environment.log(silenceWarning(source, query.sources)))
   streams.on('error', fail).start().catch(fail)
   using _listener = addAbortListener(call.signal, () => wake())

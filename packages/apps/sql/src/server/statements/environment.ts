@@ -2,6 +2,7 @@ import { replicationFactorOf } from '@naru/client'
 import type { Fetch } from '@naru/platform/http'
 import { withCredentials } from '@naru/service-kit/thread'
 import type { Environment } from '../../engine/plan.ts'
+import { hasDeletedRecords } from '../../engine/start-checks.ts'
 import { type ClusterContext, registryOf } from '../config.ts'
 import { firstEventTime, hasMisplacedKeys } from './topic-sample.ts'
 
@@ -55,13 +56,7 @@ export function callerEnvironment(
     now: () => context.clock.now(),
     describeTopic,
     hasRecords,
-    async hasDeletedRecords(topic) {
-      const { client } = context
-      const starts = await client.offsets(topic, 'earliest')
-      if (starts.values().every((start) => start === 0n)) return false
-      const configs = await client.admin.describeTopicConfigs(topic)
-      return configs.find(({ name }) => name === 'cleanup.policy')?.value !== 'compact'
-    },
+    hasDeletedRecords: (topic) => hasDeletedRecords(context.client, topic),
     hasMisplacedKeys: (topic) => hasMisplacedKeys(context.client, topic),
     async hasBuiltInRetention(name) {
       const keys = ['retention.ms', 'naru.flush']
