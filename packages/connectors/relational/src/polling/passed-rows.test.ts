@@ -11,7 +11,7 @@ const order = new RowOrder(config as unknown as PollingConfig, 't', [
   { name: 'id', expression: 'id', type: primitiveTypes.int32, optional: false, kind: 'integer' },
 ])
 
-/** A source that has read 250,000 rows, three of each even id. A sweep of them takes three steps. */
+/** A source that has read 250,000 rows, three of each even id. A full count takes three steps. */
 function setUp() {
   const db = new DatabaseSync(':memory:', { returnArrays: true })
   db.exec(`CREATE TABLE t (id int); CREATE INDEX ids ON t (id);
@@ -52,7 +52,7 @@ function setUp() {
 const oneRow = [expect.stringMatching(/^t has 1 more rows .* behind the offset/)]
 
 it.each([1, 80_001, 120_001, 166_001])(
-  'reports the late id %i once, also during a sweep',
+  'reports the late id %i once, also during a full count',
   async (id) => {
     using source = setUp()
     expect(await source.check(1)).toEqual([])

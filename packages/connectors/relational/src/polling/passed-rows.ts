@@ -6,11 +6,11 @@ import type { Selection } from './table-selection.ts'
 
 /** How far a window reaches behind the offset, besides the rows since the last check. */
 const windowRows = 10_000
-/** The rows of a large load are left to a sweep. */
+/** The rows of a large load are left to a full count. */
 const maxCountedRows = 1_000_000
-/** What a sweep counts at each check, so that a large table does not delay a poll. */
+/** The step of a full count at each check, so that a large table does not delay a poll. */
 const stepRows = 100_000
-const sweepPauseMs = 600_000
+const fullCountPauseMs = 600_000
 
 interface Window {
   /** The lowest value of the first sort expression. Undefined from the start of the table. */
@@ -19,11 +19,11 @@ interface Window {
   readonly rows: number
 }
 
-interface Sweep {
+interface FullCount {
   /** The rows that are yet to be counted. */
   readonly rest: Bound
   readonly found: number
-  /** `#added` at the sweep's start. */
+  /** `#added` at the count's start. */
   readonly added: number
 }
 
@@ -32,9 +32,9 @@ interface Sweep {
  * ids or times can write such rows, and so does a database that was restored. Updates and deletes
  * only lower the number of rows before the offset, so a rise proves one.
  *
- * Each check counts a *window* of recent rows, which the deletion of old ones does not affect. A
- * *sweep* counts all rows, from the offset downward, over as many checks as it takes. A row that
- * appears where the sweep has passed is not in its total, so the next one finds it.
+ * Each check counts a window of recent rows, which the deletion of old ones does not affect. A
+ * full count goes from the offset downward, over as many checks as it takes. A row that appears
+ * where it has passed is not in its total, so the next one finds it.
  */
 export class PassedRows {
   readonly #database: Pick<PolledDatabase, 'query'>
@@ -42,12 +42,12 @@ export class PassedRows {
   readonly #clock: Clock
   /** Undefined until the first check, for an offset that this source has not stored. */
   #window: Window | undefined
-  /** The source knows of `#base + #added` rows in all. Undefined until the first sweep likewise. */
+  /** The source knows of `#base + #added` rows in all. Likewise undefined until a full count. */
   #base: number | undefined
   /** The rows that this task has read or reported. */
   #added = 0
-  #sweep: Sweep | undefined
-  #sweepDueMs = 0
+  #fullCount: FullCount | undefined
+  #fullCountDueMs = 0
 
   constructor(
     database: Pick<PolledDatabase, 'query'>,
@@ -88,7 +88,7 @@ export class PassedRows {
   async check(order: RowOrder, after: RowKey): Promise<DataError | undefined> {
     // An offset that the user chose can be ahead of the table, to skip rows that are yet to come.
     if (this.#window === undefined && this.#added === 0) return undefined
-    return (await this.#moveWindow(order, after)) ?? this.#continueSweep(order, after)
+    return (await this.#moveWindow(order, after)) ?? this.#continueFullCount(order, after)
   }
 
   async #moveWindow(order: RowOrder, after: RowKey): Promise<DataError | undefined> {
@@ -103,14 +103,14 @@ export class PassedRows {
     return this.#missed(found - old.rows, old.floor, order.firstOf(after))
   }
 
-  async #continueSweep(order: RowOrder, after: RowKey): Promise<DataError | undefined> {
-    if (this.#clock.monotonic() < this.#sweepDueMs) return undefined
-    const { rest, found, added } = this.#sweep ?? { rest: after, found: 0, added: this.#added }
+  async #continueFullCount(order: RowOrder, after: RowKey): Promise<DataError | undefined> {
+    if (this.#clock.monotonic() < this.#fullCountDueMs) return undefined
+    const { rest, found, added } = this.#fullCount ?? { rest: after, found: 0, added: this.#added }
     const below = await this.#floorOf(order, rest, stepRows)
     const [count = 0] = await this.#count(order, rest, [below])
-    this.#sweep = below ? { rest: { ...rest, below }, found: found + count, added } : undefined
-    if (this.#sweep !== undefined) return undefined
-    this.#sweepDueMs = this.#clock.monotonic() + sweepPauseMs
+    this.#fullCount = below ? { rest: { ...rest, below }, found: found + count, added } : undefined
+    if (this.#fullCount !== undefined) return undefined
+    this.#fullCountDueMs = this.#clock.monotonic() + fullCountPauseMs
     const base = found + count - added
     const missed = base - (this.#base ?? base)
     this.#base = base
