@@ -33,7 +33,7 @@ export class RecordDecoder {
   readonly #values: RegistryConverter | undefined
 
   constructor(registry: SchemaRegistryClient | undefined) {
-    const options = { schemaType: 'AVRO', lossless: true } as const
+    const options = { schemaType: 'AVRO', lossless: true, exactTypes: true } as const
     this.#keys = registry && new RegistryConverter(registry, { ...options, isKey: true })
     this.#values = registry && new RegistryConverter(registry, { ...options, isKey: false })
   }

@@ -1,3 +1,4 @@
+import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import type { RecordHeader } from '@naru/records'
 
 /** Describes the record whose key or value is being converted. */
@@ -58,10 +59,10 @@ function fixedSize<T>(
 
 const string: SyncSerde<string> = {
   serialize(value) {
-    if (typeof value === 'string') return Buffer.from(value)
+    if (typeof value === 'string') return encodeUtf8(value)
     throw new TypeError(`string data must be a string, got ${typeof value}`)
   },
-  deserialize: (data) => data.toString(),
+  deserialize: decodeUtf8,
 }
 
 const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (data) => data }
@@ -69,6 +70,8 @@ const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (da
 /**
  * Built-in serdes with the Java client's encodings: UTF-8 text and big-endian numbers. The numeric
  * serdes throw a `RangeError` for data of the wrong length, or an integer that does not fit.
+ * `string` and `json` throw a `TypeError` for data that is not UTF-8, and `string` for a lone
+ * surrogate.
  *
  * @example
  * ```ts
@@ -86,7 +89,7 @@ export const serdes = {
   /** Throws a `SyntaxError` for malformed JSON. The parsed value is not validated against `T`. */
   json: <T>(): SyncSerde<T> => ({
     serialize: (value) => Buffer.from(JSON.stringify(value)),
-    deserialize: (data) => JSON.parse(data.toString()),
+    deserialize: (data) => JSON.parse(decodeUtf8(data)),
   }),
   int32: fixedSize<number>(
     'int32',

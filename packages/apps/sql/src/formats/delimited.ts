@@ -1,4 +1,5 @@
 /** One record of RFC 4180. An empty field is NULL. */
+import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import type { Serde } from '@naru/client'
 import { EvaluationError } from '../errors.ts'
 import { type Field, isTemporal } from '../types/sql-type.ts'
@@ -16,10 +17,10 @@ export function delimitedSerde(columns: readonly Field[], delimiter = ','): Serd
         const text = isTemporal(type) ? String(value) : formatValue(value, type)
         return needsQuotes(text, delimiter, index) ? `"${text.replaceAll('"', '""')}"` : text
       })
-      return Buffer.from(fields.join(delimiter))
+      return encodeUtf8(fields.join(delimiter))
     },
     deserialize(data) {
-      const fields = split(data.toString().replace(/\r?\n$/, ''), delimiter)
+      const fields = split(decodeUtf8(data).replace(/\r?\n$/, ''), delimiter)
       if (fields.length !== columns.length) {
         throw new EvaluationError(
           `Expected ${columns.length} delimited fields, got ${fields.length}`,

@@ -1,3 +1,4 @@
+import { decodeUtf8 } from '@naru/base'
 import type { Serde } from '@naru/client'
 import { parseJson } from '@naru/data'
 import type { SqlType } from '../types/sql-type.ts'
@@ -16,7 +17,7 @@ export function jsonSerde(type: SqlType): Serde<SqlValue> {
   return {
     serialize: (value) => Buffer.from(write(value)),
     deserialize: (data) =>
-      read(parseJson(data.toString('utf8', data[0] === 0 ? registryHeaderSize : 0))),
+      read(parseJson(decodeUtf8(data[0] === 0 ? data.subarray(registryHeaderSize) : data))),
   }
 }
 

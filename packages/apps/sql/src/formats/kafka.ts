@@ -1,4 +1,5 @@
 /** The bytes of Kafka's own serializers. */
+import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import type { Serde } from '@naru/client'
 import { EvaluationError } from '../errors.ts'
 import type { SqlType } from '../types/sql-type.ts'
@@ -38,10 +39,7 @@ const serdes: Readonly<Record<string, Serde<unknown>>> = {
     (data, value) => data.writeDoubleBE(value),
     (data) => data.readDoubleBE(),
   ),
-  STRING: {
-    serialize: (value: string) => Buffer.from(value),
-    deserialize: (data) => data.toString(),
-  },
+  STRING: { serialize: encodeUtf8, deserialize: decodeUtf8 },
   BYTES: { serialize: (value: Buffer) => value, deserialize: (data) => data },
 }
 

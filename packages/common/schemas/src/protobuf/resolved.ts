@@ -48,7 +48,6 @@ export interface MessageField {
   readonly isPacked: boolean
   /** Whether a message is encoded as a group. */
   readonly isDelimited: boolean
-  readonly verifiesUtf8: boolean
   readonly oneof: string | undefined
   /** The declared default. Integers are bigints, and booleans and enum values numbers. */
   readonly default: Buffer | bigint | number | undefined

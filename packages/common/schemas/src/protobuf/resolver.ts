@@ -26,7 +26,6 @@ const featureDefaults = {
   field_presence: ['EXPLICIT', 'IMPLICIT', 'EXPLICIT'],
   message_encoding: ['LENGTH_PREFIXED', 'LENGTH_PREFIXED', 'LENGTH_PREFIXED'],
   repeated_field_encoding: ['EXPANDED', 'PACKED', 'PACKED'],
-  utf8_validation: ['NONE', 'VERIFY', 'VERIFY'],
 } as const
 
 /** Where a field or type is declared. */
@@ -148,7 +147,6 @@ class Resolver {
       isDelimited:
         field.group !== undefined ||
         (isMessage && !isMap && feature('message_encoding') === 'DELIMITED'),
-      verifiesUtf8: field.type === 'string' && feature('utf8_validation') === 'VERIFY',
       oneof: undefined,
       default:
         fallback === undefined || isMessage

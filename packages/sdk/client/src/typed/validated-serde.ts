@@ -1,5 +1,7 @@
 /** Serdes that validate with a Standard Schema (https://standardschema.dev). */
+
 import { isDeepStrictEqual } from 'node:util'
+import { decodeUtf8 } from '@naru/base'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { NaruError } from '../errors.ts'
 import type { Deserializer, SerdeContext, Serializer } from '../serde.ts'
@@ -74,8 +76,6 @@ export function isStandardSchema(value: unknown): value is StandardSchemaV1 {
   return typeof Object(value)['~standard']?.validate === 'function'
 }
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
-
 /** Returns promises only if the schema does. */
 class ValidatedSerde<Input, Output> implements TypedSerde<Input, Output> {
   readonly #schema: StandardSchemaV1<Input, Output>
@@ -105,7 +105,7 @@ class ValidatedSerde<Input, Output> implements TypedSerde<Input, Output> {
   }
 
   deserialize(data: Buffer, context: SerdeContext): Output | Promise<Output> {
-    const text = reportingTo(context, () => utf8.decode(data))
+    const text = reportingTo(context, () => decodeUtf8(data))
     return this.#read(text, context)
   }
 

@@ -1,3 +1,4 @@
+import { decodeUtf8 } from '@naru/base'
 import {
   type AvroEnum,
   type AvroField,
@@ -160,7 +161,7 @@ function scalarValue(writer: AvroType, reader: AvroType, datum: unknown): unknow
 
 function promote({ kind }: AvroType, datum: unknown): unknown {
   if (kind === 'long') return BigInt(datum as number)
-  if (kind === 'string') return toBytes(datum).toString()
+  if (kind === 'string') return decodeUtf8(toBytes(datum))
   if (kind === 'bytes') return Buffer.from(datum as string)
   const promoted = kind === 'float' ? Math.fround(Number(datum)) : Number(datum)
   // The specification promotes an int or a long even if that rounds it. Here, rounding is an error.

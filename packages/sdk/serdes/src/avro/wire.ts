@@ -2,7 +2,7 @@
  * Avro's binary encoding. In a datum, a record is the array of its fields, a map an array of
  * entries, an enum its symbol, and a `long` a bigint.
  */
-import { ByteReader, ByteWriter } from '@naru/base'
+import { ByteReader, ByteWriter, decodeUtf8 } from '@naru/base'
 import type { AvroEnum, AvroType } from '@naru/schemas/avro'
 import { mismatch } from '../errors.ts'
 import { memoize } from '../memoize.ts'
@@ -78,6 +78,8 @@ function writeString(text: string, writer: ByteWriter): void {
   writer.utf8(text)
 }
 
+const readString = (reader: ByteReader) => decodeUtf8(reader.bytes(reader.varint()))
+
 function read(type: AvroType, reader: ByteReader, traversal: Traversal): unknown {
   switch (type.kind) {
     case 'record':
@@ -88,7 +90,7 @@ function read(type: AvroType, reader: ByteReader, traversal: Traversal): unknown
       return readBlocks(reader, traversal, () => read(type.element, reader, traversal))
     case 'map':
       return readBlocks(reader, traversal, () => [
-        reader.utf8(reader.varint()),
+        readString(reader),
         read(type.element, reader, traversal),
       ])
     case 'union': {
@@ -110,7 +112,7 @@ function read(type: AvroType, reader: ByteReader, traversal: Traversal): unknown
     case 'double':
       return reader.buffer.readDoubleLE(reader.advance(8))
     case 'string':
-      return reader.utf8(reader.varint())
+      return readString(reader)
     default:
       return Buffer.from(reader.bytes(type.kind === 'fixed' ? type.size : reader.varint()))
   }

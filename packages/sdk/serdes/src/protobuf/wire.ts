@@ -147,7 +147,8 @@ class MessageReader {
         : this.read(type, protobuf.Reader.create(reader.bytes()), message)
     }
     if (typeof type !== 'string') return reader.int32()
-    if (field.verifiesUtf8) return reader.stringVerify()
+    // Java reads invalid UTF-8 in a string of proto2 as U+FFFD, which would change the text.
+    if (type === 'string') return reader.stringVerify()
     if (!isLong(type)) return reader[type]()
     const { low, high } = reader[type]() as Long
     return (BigInt(isUnsigned(type) ? high >>> 0 : high | 0) << 32n) | BigInt(low >>> 0)

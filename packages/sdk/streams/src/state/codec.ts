@@ -3,6 +3,7 @@
  * schema. The current unit of work is then rolled back, and repeated once the promise has resolved
  * (processor/step-runner.ts). `Binary` is bytes as a string, which binary.ts explains.
  */
+import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import { type Serde, type SerdeContext, serdes } from '@naru/client'
 import { type Binary, int64, readInt64, toBinary, toBuffer } from './binary.ts'
 
@@ -39,10 +40,10 @@ function encodeString(value: string): Binary {
   if (typeof value !== 'string') {
     throw new TypeError(`The string serde expects a string, got ${typeof value}`)
   }
-  return nonAscii.test(value) ? toBinary(Buffer.from(value)) : value
+  return nonAscii.test(value) ? toBinary(encodeUtf8(value)) : value
 }
 
-const decodeString = (data: Binary) => (nonAscii.test(data) ? toBuffer(data).toString() : data)
+const decodeString = (data: Binary) => (nonAscii.test(data) ? decodeUtf8(toBuffer(data)) : data)
 
 /** Equivalents of common serdes that need no intermediate `Buffer`. */
 const directCodecs = new WeakMap<object, Codec<unknown>>([
@@ -59,8 +60,8 @@ export interface TextFormat<T> {
 /** A serde of UTF-8 text, which stores apply without an intermediate `Buffer`. */
 export function textSerde<T>({ format, parse }: TextFormat<T>): Serde<T> {
   const serde: Serde<T> = {
-    serialize: (value) => Buffer.from(format(value)),
-    deserialize: (data) => parse(data.toString()),
+    serialize: (value) => encodeUtf8(format(value)),
+    deserialize: (data) => parse(decodeUtf8(data)),
   }
   directCodecs.set(serde, {
     encode: (value: T) => encodeString(format(value)),

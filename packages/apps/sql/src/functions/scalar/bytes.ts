@@ -1,7 +1,8 @@
+import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import { EvaluationError } from '../../errors.ts'
 import { BIGINT, BYTES, DOUBLE, INTEGER, type SqlType, STRING } from '../../types/sql-type.ts'
 import type { SqlValue } from '../../types/value.ts'
-import { fixed, optional, scalar } from '../builders.ts'
+import { fixed, optional, scalar, withKsqldb } from '../builders.ts'
 import { checkStringLength } from '../limits.ts'
 
 function unknownEncoding(encoding: string): EvaluationError {
@@ -14,7 +15,39 @@ function checked(text: string, encoding: 'hex' | 'base64', isValid: boolean): Bu
   throw new EvaluationError(`'${text.slice(0, 100)}' is not valid ${encoding}`)
 }
 
-function toBytes(text: string, encoding: string): Buffer {
+/** How text and bytes that an encoding lacks are treated. */
+interface Charsets {
+  readonly ascii: Charset
+  readonly utf8: Charset
+}
+
+interface Charset {
+  encode(text: string): Buffer
+  decode(bytes: Buffer): string
+}
+
+function requireAscii(text: string): string {
+  if (!/\P{ASCII}/u.test(text)) return text
+  throw new EvaluationError(`'${text.slice(0, 100)}' is not valid ascii`)
+}
+
+const failing: Charsets = {
+  ascii: {
+    encode: (text) => Buffer.from(requireAscii(text)),
+    decode: (bytes) => requireAscii(bytes.toString('latin1')),
+  },
+  utf8: { encode: encodeUtf8, decode: decodeUtf8 },
+}
+
+const replacing: Charsets = {
+  ascii: {
+    encode: (text) => Buffer.from(text.replace(/\P{ASCII}/gu, '?')),
+    decode: (bytes) => bytes.toString('latin1').replace(/\P{ASCII}/gu, '\ufffd'),
+  },
+  utf8: { encode: (text) => Buffer.from(text), decode: (bytes) => bytes.toString() },
+}
+
+function toBytes(charsets: Charsets, text: string, encoding: string): Buffer {
   switch (encoding.toLowerCase()) {
     case 'hex': {
       const digits = /^0x/i.test(text)
@@ -25,25 +58,25 @@ function toBytes(text: string, encoding: string): Buffer {
     case 'base64':
       return checked(text, 'base64', /^[\w+/\r\n-]*={0,2}$/.test(text))
     case 'ascii':
-      return Buffer.from(text.replace(/\P{ASCII}/gu, '?'))
+      return charsets.ascii.encode(text)
     case 'utf8':
-      return Buffer.from(text)
+      return charsets.utf8.encode(text)
     default:
       throw unknownEncoding(encoding)
   }
 }
 
-function fromBytes(bytes: Buffer, encoding: string): string {
+function fromBytes(charsets: Charsets, bytes: Buffer, encoding: string): string {
   const name = encoding.toLowerCase()
   checkStringLength(bytes.length * (name === 'hex' ? 2 : 1))
   if (name === 'hex') return bytes.toString('hex').toUpperCase()
-  if (name === 'ascii') return bytes.toString('latin1').replace(/\P{ASCII}/gu, '\ufffd')
-  if (name === 'utf8' || name === 'base64') return bytes.toString(name)
+  if (name === 'ascii' || name === 'utf8') return charsets[name].decode(bytes)
+  if (name === 'base64') return bytes.toString(name)
   throw unknownEncoding(encoding)
 }
 
-function encode(text: string, from: string, to: string): string {
-  const result = fromBytes(toBytes(text, from), to)
+function encode(charsets: Charsets, text: string, from: string, to: string): string {
+  const result = fromBytes(charsets, toBytes(charsets, text, from), to)
   return to.toLowerCase() === 'hex' ? result.toLowerCase() : result
 }
 
@@ -64,17 +97,34 @@ function numberFromBytes(
   return scalar(name, description, optional(1, fixed([BYTES, STRING], type, apply)))
 }
 
+function converter(
+  name: string,
+  description: string,
+  [parameters, returns]: [SqlType[], SqlType],
+  apply: (charsets: Charsets, ...values: never[]) => SqlValue,
+) {
+  const overload = (charsets: Charsets) =>
+    fixed(parameters, returns, (...values) => apply(charsets, ...values))
+  return withKsqldb(
+    scalar(name, `${description} Fails for what the encoding lacks.`, overload(failing)),
+    'replaces that with `?` or U+FFFD.',
+    overload(replacing),
+  )
+}
+
 export const bytesFunctions = [
-  scalar(
+  converter(
     'TO_BYTES',
     "Converts text in the encoding 'hex', 'utf8', 'ascii' or 'base64' to bytes.",
-    fixed([STRING, STRING], BYTES, toBytes),
+    [[STRING, STRING], BYTES],
+    toBytes,
   ),
-  scalar('FROM_BYTES', 'The inverse of TO_BYTES.', fixed([BYTES, STRING], STRING, fromBytes)),
-  scalar(
+  converter('FROM_BYTES', 'The inverse of TO_BYTES.', [[BYTES, STRING], STRING], fromBytes),
+  converter(
     'ENCODE',
     'Converts text from one encoding of TO_BYTES to another.',
-    fixed([STRING, STRING, STRING], STRING, encode),
+    [[STRING, STRING, STRING], STRING],
+    encode,
   ),
   numberFromBytes('INT_FROM_BYTES', INTEGER, 4, (bytes) => bytes.readInt32BE()),
   numberFromBytes('BIGINT_FROM_BYTES', BIGINT, 8, (bytes) => bytes.readBigInt64BE()),

@@ -134,7 +134,9 @@ function mask(
 
 const maskParameters = [STRING, STRING, STRING, STRING]
 
-/** `range` gives the start and end of the masked part. */
+const splitsPair = (text: string, index: number) => (text.codePointAt(index - 1) ?? 0) > 0xffff
+
+/** `range` gives the start and end of the masked part, which grows to whole characters. */
 function partialMask(
   name: string,
   part: string,
@@ -143,7 +145,9 @@ function partialMask(
   const apply = (text: string | null, count: number | null, ...masks: Masks) => {
     if (text === null || count === null) return null
     if (count < 0) throw new EvaluationError(`The number of characters must be >= 0, got ${count}`)
-    const [start, end] = range(Math.min(count, text.length), text.length)
+    const [from, to] = range(Math.min(count, text.length), text.length)
+    if (from === to) return text
+    const [start, end] = [from - Number(splitsPair(text, from)), to + Number(splitsPair(text, to))]
     return text.slice(0, start) + mask(text.slice(start, end), ...masks) + text.slice(end)
   }
   return scalar(

@@ -1,3 +1,4 @@
+import { toText } from '@naru/serdes/internal'
 import { EvaluationError } from '../../errors.ts'
 import { INTEGER, STRING } from '../../types/sql-type.ts'
 import { fixed, scalar } from '../builders.ts'
@@ -37,7 +38,7 @@ function extracting(name: string, part: string) {
 }
 
 function encodeParameter(text: string): string {
-  const encoded = new URLSearchParams([['', text]]).toString().slice(1)
+  const encoded = new URLSearchParams([['', toText(text)]]).toString().slice(1)
   checkStringLength(encoded.length)
   return encoded
 }
