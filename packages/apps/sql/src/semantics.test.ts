@@ -184,7 +184,7 @@ describe('the key of a result', () => {
     [
       'TABLE',
       'SUM(n) AS g FROM raw GROUP BY g',
-      'KAFKA: G_1 STRING KEY, G INTEGER',
+      'KAFKA: G_1 STRING KEY, G BIGINT',
       'KEY_NOT_PROJECTED',
     ],
     [

@@ -4,10 +4,18 @@
  * because they ignore duplicates and NULLs.
  */
 import { SqlError } from '../errors.ts'
-import type { AggregateOverload, Aggregator, BoundCall } from '../functions/definition.ts'
+import { fixed, scalar } from '../functions/builders.ts'
+import {
+  type AggregateOverload,
+  type Aggregator,
+  ANY,
+  type BoundCall,
+} from '../functions/definition.ts'
 import type { Expression, FunctionCall } from '../parser/ast.ts'
-import { containsType } from '../types/sql-type.ts'
+import { fingerprint } from '../types/compare.ts'
+import { containsType, STRING } from '../types/sql-type.ts'
 import type { Row, SqlValue } from '../types/value.ts'
+import { resolveCall } from './overloads.ts'
 import { describe, type Typed, type TypedCall } from './typed.ts'
 
 /**
@@ -41,7 +49,7 @@ export function standardCall(call: Typed, condition: Typed | undefined, syntax: 
   }
   const overload: AggregateOverload = {
     ...plain,
-    isDistinct,
+    isDistinct: isDistinct || plain.isDistinct === true,
     isFiltered: condition !== undefined,
     create: adapt(plain.create),
     createForTable: adapt(plain.createForTable ?? plain.create),
@@ -57,8 +65,26 @@ export function standardCall(call: Typed, condition: Typed | undefined, syntax: 
   } satisfies TypedCall
 }
 
+const hasMap = ({ type }: Typed) => containsType(type, ({ kind }) => kind === 'MAP')
+
+const canonicalText = scalar(
+  'CANONICAL TEXT',
+  'Equal for equal values.',
+  fixed([ANY], STRING, fingerprint),
+)
+
+/** COUNT_DISTINCT accepts maps, whose stored form depends on the order of their entries. */
+export function withComparableMaps(call: Typed): Typed {
+  if (call.kind !== 'call') return call
+  if (!(call.definition.overloads[call.overload] as AggregateOverload).isDistinct) return call
+  const operands = call.operands.map((operand) =>
+    hasMap(operand) ? resolveCall(canonicalText, [operand], operand.syntax) : operand,
+  )
+  return { ...call, operands }
+}
+
 function checkComparable(operand: Typed): void {
-  if (!containsType(operand.type, ({ kind }) => kind === 'MAP')) return
+  if (!hasMap(operand)) return
   throw new SqlError('INVALID_ARGUMENT', `DISTINCT cannot compare maps, got ${describe(operand)}`, {
     at: operand.syntax.at,
   })

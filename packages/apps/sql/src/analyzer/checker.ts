@@ -6,7 +6,7 @@ import type { ColumnReference, Expression, FunctionCall, LambdaExpression } from
 import { unitLengthOf } from '../parser/literals.ts'
 import type { Semantics } from '../semantics.ts'
 import * as types from '../types/sql-type.ts'
-import { standardCall } from './aggregate-calls.ts'
+import { standardCall, withComparableMaps } from './aggregate-calls.ts'
 import { checkDialect, lenientBoolean, replacementOf } from './dialects.ts'
 import { intervalArithmetic, misplacedInterval } from './intervals.ts'
 import { operation } from './operations.ts'
@@ -107,11 +107,12 @@ class Checker {
   }
 
   #call(syntax: FunctionCall): Typed {
-    const { functions, semantics } = this.#options
+    const { functions, semantics, decisions } = this.#options
     const definition = findFunction(
       syntax.name === '||' ? operators : functions,
       syntax.name,
       semantics,
+      decisions,
     )
     if (definition === undefined) {
       const hint =
@@ -131,7 +132,7 @@ class Checker {
     })
     if (syntax.name === 'COUNT' && args.length === 0 && !syntax.isDistinct)
       args.push(constant(types.BIGINT, 1n, syntax))
-    return resolveCall(definition, args, syntax)
+    return withComparableMaps(resolveCall(definition, args, syntax, semantics === 'standard'))
   }
 
   #lambda(syntax: LambdaExpression): Argument {

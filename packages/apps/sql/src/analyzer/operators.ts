@@ -2,7 +2,7 @@
 import { isWindowBound } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { ArithmeticOperator, Expression } from '../parser/ast.ts'
-import { asDecimalType, commonType } from '../types/coercion.ts'
+import { asDecimalType, commonType, narrowsExactly } from '../types/coercion.ts'
 import * as types from '../types/sql-type.ts'
 import { constant, convert, describe, type Typed } from './typed.ts'
 
@@ -101,8 +101,10 @@ function withEpochLiterals(operands: readonly Typed[]): readonly Typed[] {
 export function subscript(container: Typed, index: Typed, syntax: Expression): Typed {
   const { type } = container
   if (type.kind === 'ARRAY') {
-    const isBigint = index.type.kind === 'BIGINT'
-    const position = isBigint ? index : expectType('An array index', types.INTEGER, index)
+    const isWide = index.type.kind !== 'INTEGER' && narrowsExactly(index.type, types.BIGINT)
+    const position = isWide
+      ? convert(index, types.BIGINT)
+      : expectType('An array index', types.INTEGER, index)
     return { kind: 'subscript', type: type.item, operands: [container, position], syntax }
   }
   if (type.kind !== 'MAP') {

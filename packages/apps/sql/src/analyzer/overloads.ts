@@ -2,12 +2,15 @@
 import { SqlError } from '../errors.ts'
 import type { FunctionDefinition, ParameterType, Signature } from '../functions/definition.ts'
 import type { Expression } from '../parser/ast.ts'
-import { asDecimalType, commonType, isCoercible } from '../types/coercion.ts'
+import { asDecimalType, commonType, isCoercible, narrowsExactly } from '../types/coercion.ts'
 import * as types from '../types/sql-type.ts'
 import { callOf, convert, type Typed } from './typed.ts'
 
 type SqlType = types.SqlType
 type Bindings = Map<string, SqlType>
+
+/** Exceeds the cost of widening all arguments of a call. */
+const narrowingCost = 2 ** 24
 
 /** A lambda can only be typed once an overload supplies the types of its parameters. */
 export type Argument =
@@ -25,16 +28,19 @@ export function spread({ parameters, variadic }: Signature, count: number) {
   )
 }
 
+/** @param narrows Whether an integer may become a narrower one, if no overload is wide enough. */
 export function resolveCall(
   definition: FunctionDefinition,
   args: readonly Argument[],
   syntax: Expression,
+  narrows = false,
 ): Typed {
   const signatures: readonly Signature[] = definition.overloads
   const [best, runnerUp] = signatures
     .flatMap((signature, overload) => {
       const result = match(signature, args)
-      return result === undefined ? [] : { ...result, signature, overload }
+      const isAllowed = result !== undefined && (narrows || result.cost < narrowingCost)
+      return isAllowed ? { ...result, signature, overload } : []
     })
     .sort((a, b) => a.cost - b.cost)
   if (best === undefined) throw noMatch(definition, args, syntax)
@@ -115,7 +121,10 @@ function bind(parameter: ParameterType, type: SqlType, bindings: Bindings): numb
         : Infinity
     default:
       if (types.sameType(type, parameter)) return 0
-      return isCoercible(type, parameter) ? distance(type.kind, parameter.kind) || 1 : Infinity
+      if (isCoercible(type, parameter)) return distance(type.kind, parameter.kind) || 1
+      return narrowsExactly(type, parameter)
+        ? narrowingCost + distance(parameter.kind, type.kind)
+        : Infinity
   }
 }
 

@@ -15,6 +15,11 @@ export interface Decisions {
   readonly sharesRepeatedWindows: boolean
   /** Whether an aggregate is cut to its limit with standard semantics too, instead of failing. */
   readonly cutsAggregates: boolean
+  /**
+   * Whether sums widen, COUNT_DISTINCT is exact, and collections exceed 1,000 values. If not, an
+   * aggregate has its `former` overloads.
+   */
+  readonly exactAggregates: boolean
 }
 
 /** The decisions of new and transient queries. */
@@ -22,12 +27,14 @@ export const currentDecisions: Decisions = {
   repartitionsInput: true,
   sharesRepeatedWindows: true,
   cutsAggregates: false,
+  exactAggregates: true,
 }
 
 const version5: Decisions = {
   repartitionsInput: true,
   sharesRepeatedWindows: true,
   cutsAggregates: false,
+  exactAggregates: false,
 }
 
 /** Version 5 before queries had `createdAt`, which includes those that it took over from 4. */

@@ -5,7 +5,7 @@
 import type { Serde } from '@naru/client'
 import { type TextFormat, textSerde } from '@naru/streams/internal'
 import { EvaluationError } from '../errors.ts'
-import { type SqlType, structOf } from '../types/sql-type.ts'
+import { PARTIAL_SUMS, type SqlType, structOf } from '../types/sql-type.ts'
 import { Decimal, exactDouble, type Row, type SqlMap, type SqlValue } from '../types/value.ts'
 
 interface Mapping {
@@ -27,6 +27,17 @@ function doubleOf(text: string): number {
   throw new EvaluationError(`The stored value ${text} is not exact as a DOUBLE`)
 }
 
+const doubles: Mapping = {
+  encode: (value: number) => (Number.isFinite(value) ? value : String(value)),
+  decode: (json: number | string) => (typeof json === 'number' ? json : doubleOf(json)),
+}
+
+/** An array of partial sums has only finite numbers. */
+const partialSums: Mapping = {
+  encode: (value) => (Array.isArray(value) ? value : doubles.encode(value)),
+  decode: (json) => (Array.isArray(json) ? json : doubles.decode(json)),
+}
+
 function mappingOf(type: SqlType): Mapping {
   switch (type.kind) {
     case 'BIGINT':
@@ -36,10 +47,7 @@ function mappingOf(type: SqlType): Mapping {
         decode: BigInt,
       }
     case 'DOUBLE':
-      return {
-        encode: (value: number) => (Number.isFinite(value) ? value : String(value)),
-        decode: (json: number | string) => (typeof json === 'number' ? json : doubleOf(json)),
-      }
+      return type === PARTIAL_SUMS ? partialSums : doubles
     case 'DECIMAL':
       return { encode: String, decode: (text: string) => new Decimal(text) }
     case 'BYTES':

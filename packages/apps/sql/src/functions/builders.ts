@@ -44,6 +44,14 @@ export function withKsqldb<F extends ScalarFunction | AggregateFunction>(
   }
 }
 
+/** Gives an aggregate the overloads that ksqlDB's semantics and older stored queries use. */
+export function withFormer(
+  current: AggregateFunction,
+  ...overloads: (AggregateOverload | AggregateOverload[])[]
+): AggregateFunction {
+  return { ...current, former: { overloads: overloads.flat() } }
+}
+
 /** An overload whose implementation is the same for every call. */
 export function fixed(
   parameters: readonly ParameterType[],

@@ -1,5 +1,6 @@
 /** How functions are declared, whether built in or loaded from a module. */
 
+import type { Decisions } from '../catalog/decisions.ts'
 import type { Semantics } from '../semantics.ts'
 import type { SqlType } from '../types/sql-type.ts'
 import type { SqlValue } from '../types/value.ts'
@@ -103,7 +104,7 @@ export interface AggregateOverload extends Signature {
   readonly constantParameters?: number
   /** Set if the result is the least or greatest argument. A table's rows are then kept sorted. */
   readonly extreme?: 'least' | 'greatest'
-  /** Set by the analyzer for `DISTINCT`. The aggregator then gets equal arguments only once. */
+  /** Whether the aggregator gets equal arguments only once. The analyzer sets it for `DISTINCT`. */
   readonly isDistinct?: boolean
   /** Set by the analyzer for `FILTER`, whose condition is then the first argument. */
   readonly isFiltered?: boolean
@@ -137,6 +138,8 @@ interface Definition<Kind, Overload> {
   readonly isReplaceable?: boolean
   /** What the name means with ksqlDB's semantics, if that differs. */
   readonly ksqldb?: { readonly description?: string; readonly overloads: readonly Overload[] }
+  /** What it means in a query without `Decisions.exactAggregates`. The default of `ksqldb`. */
+  readonly former?: { readonly overloads: readonly Overload[] }
 }
 
 export type ScalarFunction = Definition<'scalar', ScalarOverload>
@@ -158,8 +161,10 @@ export function findFunction(
   functions: FunctionRegistry,
   name: string,
   semantics: Semantics,
+  { exactAggregates }: Decisions,
 ): FunctionDefinition | undefined {
   const definition = functions.get(name)
-  if (semantics === 'standard' || definition?.ksqldb === undefined) return definition
-  return { ...definition, ...definition.ksqldb } as FunctionDefinition
+  if (definition === undefined || (semantics === 'standard' && exactAggregates)) return definition
+  const variant = (semantics === 'ksqldb' && definition.ksqldb) || definition.former
+  return variant ? ({ ...definition, ...variant } as FunctionDefinition) : definition
 }

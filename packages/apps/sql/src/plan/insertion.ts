@@ -10,13 +10,20 @@ import {
   valueColumns,
 } from '../catalog/source.ts'
 import { type Span, SqlError } from '../errors.ts'
-import { isCoercible } from '../types/coercion.ts'
+import type { Semantics } from '../semantics.ts'
+import { isCoercible, narrowsExactly } from '../types/coercion.ts'
 import { formatName, formatType, isNumeric, type SqlType, sameType } from '../types/sql-type.ts'
+import { widensTo } from '../types/widening.ts'
 import { checkUnreserved, type Selected } from './select-list.ts'
 import * as steps from './steps.ts'
 import { type Selection, withKey } from './subqueries.ts'
 
-export function planInsertion(declared: Source, selection: Selection, at: Span) {
+export function planInsertion(
+  declared: Source,
+  selection: Selection,
+  at: Span,
+  semantics: Semantics,
+) {
   const target = { ...declared, columns: recordColumns(declared) }
   const { selected, columns } = selection
   checkKinds(target, selection.step, at)
@@ -24,7 +31,7 @@ export function planInsertion(declared: Source, selection: Selection, at: Span) 
   const matched = matchedByName(target, selection) ?? matchedByPosition(target, selected, at)
   const writtenTo = (column: Column) => matched[target.columns.indexOf(column)] as Selected
   const read = (column: Column) =>
-    converted(columns[selected.indexOf(writtenTo(column))] as Typed, column)
+    converted(columns[selected.indexOf(writtenTo(column))] as Typed, column, semantics)
   const named = (column: Column) => ({
     ...writtenTo(column),
     name: column.name,
@@ -93,7 +100,13 @@ function matchedByPosition(target: Source, selected: readonly Selected[], at: Sp
   return selected
 }
 
-function converted(value: Typed, { name, type }: Column): Typed {
+const isAssignable = (from: SqlType, to: SqlType) =>
+  isCoercible(from, to) || narrowsExactly(from, to)
+
+function converted(value: Typed, { name, type }: Column, semantics: Semantics): Typed {
+  // As in PostgreSQL, a narrower column accepts each value that fits.
+  if (semantics === 'standard' && widensTo(value.type, type, isAssignable))
+    return convert(value, type)
   const result = sameType(value.type, type) ? value : widened(value, type)
   if (result !== undefined) return result
   const message = `Column ${formatName(name)} is ${formatType(type)}, got ${describe(value)}`

@@ -36,7 +36,8 @@ export function planQuery(
   const query = expandViews(written, context.views)
   const selection = planSelect(query, planningOf(query, context, isPersistent))
   const sources = [...new Set(sourceRelationsOf(query).map((name) => findSource(context, name)))]
-  if (target !== undefined) return { ...planInsertion(target, selection, query.at), sources }
+  if (target !== undefined)
+    return { ...planInsertion(target, selection, query.at, context.semantics), sources }
   const { keys, selected, columns } = selection
   const { step, keyColumns, valueColumns } = isPersistent
     ? splitProjection(selection, query, context.semantics)

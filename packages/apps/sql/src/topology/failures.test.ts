@@ -63,6 +63,7 @@ describe('an overflow under the policy skip', () => {
   })
 
   it('of a sum fails only its result, until it is in range again', async () => {
+    engine.setSemantics('ksqldb')
     const statement = `CREATE TABLE out AS
       SELECT shop, COUNT(*) AS n, SUM(price) AS total FROM sales GROUP BY shop`
     const inputs = [60, 60, -30].map((price) => sale({ price }))
@@ -83,7 +84,7 @@ describe('an overflow under the policy skip', () => {
       const fresh = await TestEngine.of(schema)
       fresh.setFailurePolicy('skip')
       const output = await fresh.run(
-        'CREATE TABLE out AS SELECT shop, COUNT(*) AS n, SUM(n) AS total FROM items GROUP BY shop',
+        'CREATE TABLE out AS SELECT shop, COUNT(*) AS n, CAST(SUM(n) AS INT) AS total FROM items GROUP BY shop',
         all.map(([id, n]) => ['items', id, n === null ? null : { shop: 'a', n }]),
       )
       const rows = [...new Map(all).values()].filter((n) => n !== null)

@@ -143,7 +143,7 @@ describe('an aggregation', () => {
         5,
       )
     expect(await rowOf([1])).toBeNull()
-    expect(await rowOf([2])).toEqual([5n, null, null, null, null, 2, 20])
+    expect(await rowOf([2])).toEqual([5n, null, null, null, null, 2, 20n])
   })
 })
 

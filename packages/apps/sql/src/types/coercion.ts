@@ -28,6 +28,16 @@ export function isCoercible(from: SqlType, to: SqlType): boolean {
   return common !== undefined && sameType(common, to)
 }
 
+/** The number of decimal places of an INTEGER, BIGINT or DECIMAL. */
+const exactScaleOf = (type: SqlType) =>
+  isNumeric(type) && type.kind !== 'DOUBLE' ? asDecimalType(type).scale : Number.NaN
+
+/**
+ * Whether each number of type `from` either converts to `to` without rounding, or is out of its
+ * range and fails. This lets a widened sum be used where the type of its argument is expected.
+ */
+export const narrowsExactly = (from: SqlType, to: SqlType) => exactScaleOf(from) <= exactScaleOf(to)
+
 /** The narrowest type to which both types widen, if there is one. */
 export function commonType(a: SqlType, b: SqlType): SqlType | undefined {
   if (a.kind === 'NULL') return b

@@ -58,6 +58,9 @@ export const TIME: PrimitiveType = { kind: 'TIME' }
 export const TIMESTAMP: PrimitiveType = { kind: 'TIMESTAMP' }
 export const NULL: PrimitiveType = { kind: 'NULL' }
 
+/** Only in the state of an aggregate: a DOUBLE, or an array of them that stands for its sum. */
+export const PARTIAL_SUMS: PrimitiveType = { kind: 'DOUBLE' }
+
 export const maxPrecision = 500
 
 export function decimalOf(precision: number, scale: number): DecimalType {

@@ -7,7 +7,9 @@ import type { AggregateFunction } from '../definition.ts'
 
 /** The first overload that takes integers and `constants`. */
 function aggregatorFor(input: 'stream' | 'table', name: string, ...constants: number[]) {
-  const { overloads } = builtInFunctions.get(name) as AggregateFunction
+  const definition = builtInFunctions.get(name) as AggregateFunction
+  // The exact COUNT_DISTINCT relies on the sets of its operator.
+  const { overloads } = name === 'COUNT_DISTINCT' ? definition.former! : definition
   const overload = overloads.find(
     ({ parameters }) => constants.length === 0 || parameters.at(-1) === INTEGER,
   )!
@@ -114,7 +116,7 @@ describe('aggregates', () => {
     expect(result(fold([1e9 + 1, 1e9 + 2, 1e9 + 3]))).toBe(1)
   })
 
-  it('COUNT_DISTINCT is exact for few values, and estimates many in bounded space', () => {
+  it('the sketch of COUNT_DISTINCT is exact for few values, and estimates many in bounded space', () => {
     const { fold, result } = aggregatorOf('COUNT_DISTINCT')
     const series = (length: number) => Array.from({ length }, (_, index) => index)
     expect(result(fold([...series(3000), ...series(3000)]))).toBe(3000n)

@@ -14,7 +14,7 @@ import {
   structOf,
 } from '../../types/sql-type.ts'
 import type { Row, SqlMap, SqlValue } from '../../types/value.ts'
-import { aggregate, requireOrder, T } from '../builders.ts'
+import { aggregate, requireOrder, T, withFormer } from '../builders.ts'
 import {
   type AggregateOverload,
   type Aggregator,
@@ -27,7 +27,8 @@ import { distinct } from '../scalar/collections.ts'
 import { Cap, histogramOfTable, listOfTable } from './capped.ts'
 import { requiringElements } from './empty-groups.ts'
 
-const defaultLimit = 1000
+/** That of ksqlDB, and of older stored queries, whose state has no more values. */
+const formerLimit = 1000
 
 const includes = (items: Row, value: SqlValue) => items.some((item) => valuesEqual(item, value))
 
@@ -40,11 +41,11 @@ function checkCount(subject: string, value: unknown): number {
   )
 }
 
-function collecting(kind: 'list' | 'set'): AggregateOverload {
+function collecting(kind: 'list' | 'set', defaultLimit: number): AggregateOverload {
   const property = `ksql.functions.collect_${kind}.limit`
   const capOf = (call: BoundCall) => {
-    const limit = checkCount(property, call.properties[property] ?? defaultLimit)
-    return new Cap(limit, `Raise ${property}`, call)
+    const limit = checkCount(property, Number(call.properties[property]) || defaultLimit)
+    return new Cap(limit, limit < maxArrayLength ? `Raise ${property}` : 'Use smaller groups', call)
   }
   const create = (call: BoundCall): Aggregator<Row> => {
     const cap = capOf(call)
@@ -155,28 +156,37 @@ function byOffset(end: 'earliest' | 'latest'): AggregateOverload[] {
   }))
 }
 
-function addCounts(counts: SqlMap, changes: Iterable<readonly [SqlValue, SqlValue]>): SqlMap {
+function addCounts(
+  counts: SqlMap,
+  changes: Iterable<readonly [SqlValue, SqlValue]>,
+  limit: number,
+): SqlMap {
   const result = new Map(counts)
   for (const [key, change] of changes) {
     const count = ((result.get(key) ?? 0n) as bigint) + (change as bigint)
     if (key === null || count <= 0n) result.delete(key)
-    else if (result.size <= defaultLimit || result.has(key)) result.set(key, count)
+    else if (result.size <= limit || result.has(key)) result.set(key, count)
   }
   return result
 }
 
-const histogramCapOf = (call: BoundCall) =>
-  new Cap(defaultLimit, 'Count them with GROUP BY instead', call)
-
-function histogram(call: BoundCall): Aggregator<SqlMap> {
-  const cap = histogramCapOf(call)
+function histogram(limit: number): AggregateOverload {
+  const capOf = (call: BoundCall) => new Cap(limit, 'Count them with GROUP BY instead', call)
+  const create = (call: BoundCall): Aggregator<SqlMap> => {
+    const cap = capOf(call)
+    return {
+      stateType: call.returnType,
+      initial: () => new Map(),
+      add: (counts, [value = null]) => addCounts(counts, [[value, 1n]], limit),
+      merge: (first, second) => addCounts(first, second, limit),
+      result: (counts) => cap.map(counts),
+    }
+  }
   return {
-    stateType: call.returnType,
-    initial: () => new Map(),
-    add: (counts, [value = null]) => addCounts(counts, [[value, 1n]]),
-    undo: (counts, [value = null]) => addCounts(counts, [[value, -1n]]),
-    merge: addCounts,
-    result: (counts) => cap.map(counts),
+    parameters: [STRING],
+    returns: mapOf(STRING, BIGINT),
+    create,
+    createForTable: (call) => histogramOfTable(capOf(call)),
   }
 }
 
@@ -205,20 +215,30 @@ function attribute({ returnType: type }: BoundCall): Aggregator<readonly Counted
   }
 }
 
-const beyondLimit =
-  "With more, the result fails. With ksqlDB's semantics it is cut, with a warning."
+/** An aggregate that keeps a limited number of values. */
+const limitedAggregate = (
+  name: string,
+  description: string,
+  overload: (defaultLimit: number) => AggregateOverload,
+) => withFormer(aggregate(name, description, overload(maxArrayLength)), overload(formerLimit))
+
+const beyondLimit = `With more, the result fails. With ksqlDB's semantics it is cut, by default to ${formerLimit} values, with a warning.`
 const limited = (kind: string) =>
-  `up to \`ksql.functions.collect_${kind}.limit\` (default: ${defaultLimit}). ${beyondLimit}`
+  `up to \`ksql.functions.collect_${kind}.limit\` (default: ${maxArrayLength}). ${beyondLimit}`
 const offsetOptions = 'or the n such values. With a last argument of false, NULLs count as values.'
 
 const inOrderOfArrival = [
-  aggregate('COLLECT_LIST', `The values, ${limited('list')}`, collecting('list')),
-  aggregate('COLLECT_SET', `The distinct values, ${limited('set')}`, collecting('set')),
+  limitedAggregate('COLLECT_LIST', `The values, ${limited('list')}`, (limit) =>
+    collecting('list', limit),
+  ),
+  limitedAggregate('COLLECT_SET', `The distinct values, ${limited('set')}`, (limit) =>
+    collecting('set', limit),
+  ),
   {
-    ...aggregate(
+    ...limitedAggregate(
       'ARRAY_AGG',
       'Like COLLECT_LIST, but NULL without rows. NULL values are included.',
-      requiringElements(collecting('list')),
+      (limit) => requiringElements(collecting('list', limit)),
     ),
     isReplaceable: true,
   },
@@ -242,12 +262,11 @@ export const collectingAggregates = [
     topK(false),
   ),
   aggregate('TOPKDISTINCT', 'The k greatest distinct values.', topK(true)),
-  aggregate('HISTOGRAM', `The count of each of up to ${defaultLimit} values. ${beyondLimit}`, {
-    parameters: [STRING],
-    returns: mapOf(STRING, BIGINT),
-    create: histogram,
-    createForTable: (call) => histogramOfTable(histogramCapOf(call)),
-  }),
+  limitedAggregate(
+    'HISTOGRAM',
+    `The count of each of up to ${maxArrayLength} values. ${beyondLimit}`,
+    histogram,
+  ),
   aggregate('ATTR', 'The value that all rows share, or NULL if they differ.', {
     parameters: [T],
     returns: T,

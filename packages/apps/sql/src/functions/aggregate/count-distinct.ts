@@ -1,12 +1,14 @@
 /**
- * A k-minimum-values sketch (Bar-Yossef et al., 2002): the smallest hashes, sorted, in a buffer.
- * It is exact until it is full, and then has a standard error of 1/sqrt(capacity).
+ * With ksqlDB's semantics, the state is a k-minimum-values sketch (Bar-Yossef et al., 2002): the
+ * smallest hashes, sorted, in a buffer. It is exact until it is full, and then has a standard error
+ * of 1/sqrt(capacity).
  */
 import { hash } from 'node:crypto'
 import { fingerprint } from '../../types/compare.ts'
 import { BIGINT, BYTES } from '../../types/sql-type.ts'
-import { aggregate } from '../builders.ts'
+import { aggregate, withFormer } from '../builders.ts'
 import { type Aggregator, ANY, type BoundCall } from '../definition.ts'
+import { counter } from './numeric.ts'
 
 const capacity = 4096
 const hashBytes = 6
@@ -50,8 +52,11 @@ const create = ({ onInexact }: BoundCall): Aggregator<Buffer> => ({
   },
 })
 
-export const countDistinct = aggregate(
-  'COUNT_DISTINCT',
-  `The number of distinct values: exact below ${capacity}, then estimated with a standard error of 1.6%. \`COUNT(DISTINCT x)\` is exact.`,
+export const countDistinct = withFormer(
+  aggregate(
+    'COUNT_DISTINCT',
+    `The number of distinct values, as \`COUNT(DISTINCT x)\`. With ksqlDB's semantics: an estimate from ${capacity} values on, with a standard error of 1.6%.`,
+    { parameters: [ANY], returns: BIGINT, isDistinct: true, create: () => counter },
+  ),
   { parameters: [ANY], returns: BIGINT, create },
 )
