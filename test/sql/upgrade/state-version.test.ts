@@ -54,17 +54,14 @@ it('a query of another state version fails alone, keeps its state, and can be cr
   })
 
   const error =
-    'CTAS_STALE_0 has state version 3, but this server would lay out its state by version 6'
+    'CTAS_STALE_0 has state version 3 of an earlier release, which this server would misread'
   const describe = async () => (await execute('SHOW QUERIES EXTENDED;'))[0].queryDescriptions
   await expect
     .poll(describe, poll)
-    .toMatchObject(['ERROR', 'ERROR', 'ERROR', 'RUNNING'].map((state) => ({ state })))
+    .toMatchObject(['ERROR', 'ERROR', 'RUNNING', 'RUNNING'].map((state) => ({ state })))
   const [stale, copy] = await describe()
   await expect(rowsOf('stale')).rejects.toThrow(error)
   await expect(execute(counts('stale'))).rejects.toThrow(error)
-
-  await expect(rowsOf('latest')).rejects.toThrow('Drop LATEST, and create it again')
-  await execute(`DROP TABLE latest; ${sourceTable}`)
 
   await execute(insert(2))
   for (const name of ['other', 'latest'])

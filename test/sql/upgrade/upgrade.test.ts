@@ -4,7 +4,7 @@ import * as streams from '@naru/streams'
 import { describe, expect, it } from 'vitest'
 import { TaskSimulator } from '../../../packages/sdk/streams/src/testing/task-simulator.ts'
 import { type Recording, readRecordings, simulate } from './recording.ts'
-import { generateInput, keptScripts, partitions } from './scenarios.ts'
+import { generateInput, partitions } from './scenarios.ts'
 
 /** Appends the commands of a user who replaces each query as its error says. */
 async function followErrors(stored: readonly string[]): Promise<string[]> {
@@ -40,10 +40,8 @@ async function followErrors(stored: readonly string[]): Promise<string[]> {
 
 describe.each(['baseline', 'version-4'] as const)('after an upgrade from %s', (release) => {
   const rest = generateInput().at(-1)!
-  // The manifest stops this application, which test/streams/runtime.test.ts shows on a broker.
-  const recordings = readRecordings(release).filter(({ title }) => title !== 'Streams: a lookup')
-  const continues = ({ title, commands }: Recording) =>
-    commands.length === 0 || (release === 'version-4' && title in keptScripts)
+  const recordings = readRecordings(release)
+  const continues = ({ commands }: Recording) => commands.length === 0 || release === 'version-4'
 
   it.each(recordings.filter(continues))(
     '$title continues to the same result',
@@ -52,7 +50,7 @@ describe.each(['baseline', 'version-4'] as const)('after an upgrade from %s', (r
         const run = simulate({ sql, streams, TaskSimulator }, recording, { seed })
         using simulator = run.simulator
         expect(run.stores).toMatchObject(recording.stores)
-        simulator.load(recording)
+        simulator.load(recording, true)
         simulator.produce(rest)
         expect(await run.finish()).toEqual(recording.expected)
       }

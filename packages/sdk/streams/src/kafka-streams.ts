@@ -236,14 +236,19 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
       const names = stores.map((store) => store.name).join(', ')
       throw new TopologyError(`Unknown store ${name}, expected one of: ${names}`)
     }
+    // Only the deployed plan knows whether a topic has inherited another placement.
+    const isHashed = () =>
+      (this.#session?.deployment.plan ?? this.#plan).subtopologies.some(
+        ({ stores, sourceTopics, hashedTopics }) =>
+          stores.some((store) => store.name === name) &&
+          sourceTopics.every((topic) => hashedTopics.includes(topic)),
+      )
     const routing = {
       definition,
       clock: this.#config.clock,
-      isHashed: subtopologies.some(
-        ({ stores, sourceTopics, hashedTopics }) =>
-          stores.includes(definition) &&
-          sourceTopics.every((topic) => hashedTopics.includes(topic)),
-      ),
+      get isHashed() {
+        return isHashed()
+      },
       partitionCount: () =>
         globalStores.includes(definition) ? 1 : this.#tasksOf(definition).length,
       locate: (partition: number) => this.#locate(definition, partition),
@@ -341,6 +346,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
       this.#config,
       this.#limits,
       this.#scatteredSinks,
+      inputClient,
     )
     this.#session = new Session(client, deployment, { ...options, inputClient })
     await this.#session.run(this.#stopping.signal)

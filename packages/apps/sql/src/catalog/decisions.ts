@@ -9,7 +9,11 @@
 
 /** Plain JSON. Each field is a boolean, a number or a string. */
 export interface Decisions {
-  /** Whether state is kept where murmur2 puts its key, whichever partition the producer chose. */
+  /**
+   * Whether the planner counts on Streams to repartition every table and every input of a join or
+   * an aggregation. Otherwise it names its own repartition topics, and encodes keys, as if state
+   * stayed in the tasks of the input. Streams then adds the others where that state is.
+   */
   readonly repartitionsInput: boolean
   /** Whether the copies of a repeated window aggregation share their state. */
   readonly sharesRepeatedWindows: boolean
@@ -49,6 +53,9 @@ const version4: Decisions = {
 /** Queries store their decisions since version 6, so a new decision needs no new version. */
 export const currentStateVersion = 6
 
+/** Those of the oldest queries that still run. */
+export const oldestDecisions = version4
+
 /** The fields of a `PersistentQuery` that determine its decisions. */
 interface Versioned {
   readonly stateVersion: number
@@ -56,6 +63,9 @@ interface Versioned {
   readonly createdAt?: number | undefined
   readonly sink?: unknown
 }
+
+/** Whether the query is older than the two semantics, and has a mixture of both. */
+export const mixesSemantics = ({ stateVersion }: Versioned) => stateVersion < 4
 
 /** Undefined if the query is too old for this release, or has a decision of a later one. */
 export function decisionsOf(query: Versioned): Decisions | undefined {

@@ -1,11 +1,16 @@
 /**
- * Plans a persistent query again from the SQL text that the catalog stores. If a release with
- * another state layout (`currentStateVersion`) has created the query, it cannot run. Its error then
- * lists the statements that create a successor.
+ * Plans a persistent query again from the SQL text that the catalog stores. It follows the query's
+ * decisions (catalog/decisions.ts). If those are unknown, the query cannot run, and its error lists
+ * the statements that create a successor.
  */
-
 import type { PersistentQuery } from '../catalog/catalog.ts'
-import { currentDecisions, currentStateVersion, decisionsOf } from '../catalog/decisions.ts'
+import {
+  currentDecisions,
+  currentStateVersion,
+  decisionsOf,
+  mixesSemantics,
+  oldestDecisions,
+} from '../catalog/decisions.ts'
 import { formatColumns, type Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
@@ -13,9 +18,8 @@ import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { tokenize } from '../parser/tokens.ts'
 import { planQuery, type QueryPlan, resultColumnsOf } from '../plan/query-planner.ts'
-import { repeatedWindowsOf } from '../plan/repeated-windows.ts'
 import { sourceTablePlan } from '../plan/source-table.ts'
-import { allSteps, type ProjectStep, type Step } from '../plan/steps.ts'
+import type { ProjectStep } from '../plan/steps.ts'
 import { hasStreamState } from '../plan/stream-state.ts'
 import { allSemantics, type Semantics, semanticsKey, semanticsOf } from '../semantics.ts'
 import { formatName } from '../types/sql-type.ts'
@@ -31,22 +35,8 @@ export function planIfSupported(
   const { sink, sources } = query
   const decisions = decisionsOf(query)
   if (decisions === undefined) return undefined
-  const root = sink
-    ? planStored(query, functions, semanticsOf(query.properties)).root
-    : sourceTablePlan(sources[0] as Source)
-  if (decisions.repartitionsInput) return root
-  // Version 4 had separate state for each copy of a repeated aggregation.
-  const differs = repeatedWindowsOf(root).size > 0 || allSteps(root).some(differsFromVersion4)
-  return differs ? undefined : root
-}
-
-/**
- * Version 4 kept state in the partitions that producers had chosen. It repartitioned a table only
- * if that was declared as mixed, and then again for a join on an opaque key or a shared topic.
- */
-function differsFromVersion4(step: Step): boolean {
-  if (step.kind !== 'source') return 'movesInput' in step && step.movesInput === true
-  return step.isTable && (step.source.partitioner !== 'MIXED' || step.key.isOpaque || step.isShared)
+  if (sink === undefined) return sourceTablePlan(sources[0] as Source, decisions)
+  return planStored(query, functions, semanticsOf(query.properties)).root
 }
 
 /** @param query Must have a SELECT, which the query of `CREATE SOURCE TABLE` lacks. */
@@ -58,7 +48,7 @@ function planStored(
   const context = {
     functions,
     semantics,
-    decisions: decisionsOf(query) ?? currentDecisions,
+    decisions: decisionsOf(query) ?? (mixesSemantics(query) ? oldestDecisions : currentDecisions),
     sources: new Map(query.sources.map((source) => [source.name, source])),
     views: new Map(query.views?.map((view) => [view.name, view])),
     types: new Map(query.types),
@@ -79,8 +69,7 @@ function planStored(
 export function planSuccessor(query: PersistentQuery, functions: FunctionRegistry) {
   const { sink, isDefining } = query
   if (sink === undefined) return undefined
-  // Before version 4, a query had a mixture of both semantics.
-  const own = query.stateVersion >= 4 ? [semanticsOf(query.properties)] : allSemantics
+  const own = mixesSemantics(query) ? allSemantics : [semanticsOf(query.properties)]
   for (const semantics of own) {
     try {
       const plan = planStored(query, functions, semantics)
@@ -101,7 +90,8 @@ function yields(plan: QueryPlan, { kind, columns }: Source): boolean {
 
 /** The error of a query whose state this server would misread. Statements follow its first line. */
 export function unsupportedVersion(query: PersistentQuery, functions: FunctionRegistry): SqlError {
-  const problem = `Query ${query.id} has state version ${query.stateVersion}, but this server would lay out its state by version ${currentStateVersion}. Its state is kept for the version of Naru that created it.`
+  const origin = mixesSemantics(query) ? 'an earlier' : 'a later'
+  const problem = `Query ${query.id} has state version ${query.stateVersion} of ${origin} release, which this server would misread. Its state is kept for the version of Naru that created it.`
   return new SqlError('INCOMPATIBLE_UPGRADE', `${problem} ${remedyOf(query, functions).join('\n')}`)
 }
 
@@ -119,8 +109,9 @@ function remedyOf(query: PersistentQuery, functions: FunctionRegistry): string[]
     return [
       `Its statement no longer yields the columns of ${sink.name} (${reference}). Adapt it, and run it from the earliest offsets into a new topic.`,
     ]
-  const caveat =
-    query.stateVersion < 4 ? `Results can differ for NULL and some functions (${reference}). ` : ''
+  const caveat = mixesSemantics(query)
+    ? `Results can differ for NULL and some functions (${reference}). `
+    : ''
   const run = `${caveat}Set the overridden properties that EXPLAIN ${id} lists, and run:`
   const setting = `SET '${semanticsKey}' = '${semantics}';`
   if (!root.isTable && !hasStreamState(root)) {

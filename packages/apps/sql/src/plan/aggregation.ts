@@ -97,7 +97,7 @@ export function planAggregation(
     keepsEmptyGroups: !isStandard || isGlobal,
     ttlMs,
     keys,
-    needsRepartition: isRekeyed || movesInput,
+    needsRepartition: isRekeyed || (movesInput && planning.decisions.repartitionsInput),
     movesInput,
     calls,
     // A window that emits every update loses nothing by staying open for long, as ksqlDB's does.

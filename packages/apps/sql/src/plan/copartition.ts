@@ -6,6 +6,7 @@
  * comes straight from its topic is repartitioned in any case (`readsInput`).
  */
 import type { Typed } from '../analyzer/typed.ts'
+import type { Decisions } from '../catalog/decisions.ts'
 import { hashesAlike } from '../formats/capabilities.ts'
 import type { Join } from '../parser/ast.ts'
 import { BOOLEAN, INTEGER, sameType } from '../types/sql-type.ts'
@@ -33,14 +34,13 @@ function hasJoinKey({ step, keys, positions }: JoinInput): boolean {
 }
 
 /** Whether the side already has the join key, in an encoding that the other can match. */
-function isSuitable(input: JoinInput): boolean {
+function isSuitable(input: JoinInput, { repartitionsInput }: Decisions): boolean {
   const { isOpaque, isScattered, format } = input.step.key
   // Equal keys must have equal bytes. That is uncertain for a topic's key of several columns:
   // producers differ in how they write them, and some formats read NULL as zero.
   const isCanonical = input.keys.length === 1 || format === undefined
-  return (
-    hasJoinKey(input) && !(isOpaque && steps.readsInput(input.step)) && !isScattered && isCanonical
-  )
+  const staysOpaque = isOpaque && (!repartitionsInput || steps.readsInput(input.step))
+  return hasJoinKey(input) && !staysOpaque && !isScattered && isCanonical
 }
 
 /** Repartitions as few sides as possible, and a stream rather than a table. */
@@ -49,8 +49,10 @@ export function copartition(
   right: JoinInput,
   { type, on }: Join,
   name: string,
+  decisions: Decisions,
 ): { left: Step; right: Step } {
-  const keepsKey = (input: JoinInput) => isSuitable(input) && !steps.readsSharedTopic(input.step)
+  const keepsKey = (input: JoinInput) =>
+    isSuitable(input, decisions) && !steps.readsSharedTopic(input.step)
   const preferred = right.step.isTable && !left.step.isTable ? [right, left] : [left, right]
   // The key of a subquery's table can be NULL, which not every format can hold.
   const needsOwnEncoding = preferred.some(
@@ -65,8 +67,10 @@ export function copartition(
     const step = isPreserved ? input.step : withoutNullKeys(input)
     if (keepsKey(input) && hashesAlike(step.key, target)) {
       const key = { ...step.key, isOpaque: false }
-      if (!steps.readsInput(step)) return step.key.isOpaque ? { ...step, key } : step
-      return { ...steps.repartition(step, key, `${name}-${side}`, isPreserved), movesInput: true }
+      // Without `repartitionsInput`, the join of the DSL adds the repartition topic by itself.
+      if (decisions.repartitionsInput && steps.readsInput(step))
+        return steps.repartition(step, key, `${name}-${side}`, isPreserved)
+      return step.key.isOpaque ? { ...step, key } : step
     }
     const key = { ...target, window: step.key.window }
     if (input.positions === undefined && key.window !== undefined)
@@ -92,8 +96,8 @@ export function copartitionFlagged(left: JoinInput, right: JoinInput, name: stri
 /**
  * The table that a foreign key refers to, repartitioned if a key's partition cannot be computed.
  */
-export function referencedTable(input: JoinInput, name: string): Step {
-  if (isSuitable(input)) return input.step
+export function referencedTable(input: JoinInput, name: string, decisions: Decisions): Step {
+  if (isSuitable(input, decisions)) return input.step
   return move(input, steps.internalKey(typesOf(input)), `${name}-right`, false)
 }
 

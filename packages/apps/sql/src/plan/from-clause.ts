@@ -2,6 +2,7 @@
 import { columnsOf, Scope, type ScopeColumn } from '../analyzer/scope.ts'
 import { unwidened } from '../analyzer/typed.ts'
 import { findSource } from '../catalog/catalog.ts'
+import type { Decisions } from '../catalog/decisions.ts'
 import { keyColumns, type Source, systemColumns } from '../catalog/source.ts'
 import { type Span, SqlError } from '../errors.ts'
 import { usesRegistry } from '../formats/capabilities.ts'
@@ -21,11 +22,13 @@ export interface FromClause extends Keyed {
 
 const maxJoins = 32
 
-export function sourceStep(source: Source, isStored: boolean): SourceStep {
+export function sourceStep(source: Source, isStored: boolean, decisions: Decisions): SourceStep {
   const isTable = source.kind === 'TABLE'
+  const isRepartitioned = isTable && decisions.repartitionsInput
   // A table is repartitioned as it is read. If its key has several columns, that happens in the
   // engine's encoding, which the other side of a join can match even with a NULL.
-  const isOpaque = usesRegistry(source.keyFormat) || (isTable && keyColumns(source).length > 1)
+  const isOpaque =
+    usesRegistry(source.keyFormat) || (isRepartitioned && keyColumns(source).length > 1)
   // The stored queries of such a stream keep the key encoding with which they were created.
   const isScattered = source.partitioner === 'MIXED' && !isTable
   const format = isOpaque ? undefined : source.keyFormat
@@ -35,6 +38,7 @@ export function sourceStep(source: Source, isStored: boolean): SourceStep {
     source,
     isShared: false,
     isStored,
+    isRepartitioned,
     isTable,
     key: { columns: keyColumns(source), format, isOpaque, isScattered, window: source.window },
     types: [...systemColumns, ...source.columns].map(({ type }) => type),
@@ -53,7 +57,7 @@ export function planFrom(
     // A filtered table is stored, so that the filter knows the previous row and can omit the
     // tombstones of rows that it never let through. A persistent query always stores its tables.
     const step = {
-      ...sourceStep(source, planning.isPersistent || query.where !== undefined),
+      ...sourceStep(source, planning.isPersistent || query.where !== undefined, planning.decisions),
       name: planning.names.first('table', `-${source.name}`),
       isShared: planning.sharedTopics.has(source.topic),
     }

@@ -68,7 +68,7 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
     const step: JoinStep = {
       ...common,
       left: left.step,
-      right: referencedTable(rightInput, name),
+      right: referencedTable(rightInput, name, context.decisions),
       foreignKey: leftKeys,
       key: left.step.key,
       types: [...rowTypes, ...left.step.key.columns.slice(0, 1).map(({ type }) => type)],
@@ -78,7 +78,7 @@ export function planJoin(left: Side, right: Side, written: Join, context: JoinCo
   const hasKeyFlag = needsKeyFlag(left, right, join, context)
   const inputs = hasKeyFlag
     ? copartitionFlagged(leftInput, rightInput, name)
-    : copartition(leftInput, rightInput, join, name)
+    : copartition(leftInput, rightInput, join, name, context.decisions)
   const types = [...rowTypes, ...inputs.left.key.columns.map(({ type }) => type)]
   const step: JoinStep = {
     ...common,

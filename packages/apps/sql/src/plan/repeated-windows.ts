@@ -19,6 +19,7 @@ const isVolatile = (node: Typed) => isCallOf('scalar')(node) && node.operands.le
 function signatureOf(step: WindowResultsStep): string | undefined {
   const expressions = allSteps(step).flatMap(expressionsOf)
   const isShareable =
+    step.mayBeShared &&
     !step.usesWallClock &&
     allSteps(step.input.input).every(({ kind }) => statelessKinds.has(kind)) &&
     expressions.every((expression) => findAll(expression, isVolatile).length === 0)

@@ -192,6 +192,7 @@ function joinInterval(operands: Operands, interval: Interval, ttlMs?: number): S
     },
     join,
     name,
+    context.decisions,
   )
   const lagMs = graceOf(left.step, right.step)
   const isInner = join.type === 'INNER'

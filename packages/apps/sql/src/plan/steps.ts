@@ -44,6 +44,8 @@ export interface SourceStep extends Output {
   readonly isShared: boolean
   /** Whether a table keeps its rows even if no later step looks them up. */
   readonly isStored: boolean
+  /** Whether the plan counts on the repartition topic through which a table is read. */
+  readonly isRepartitioned: boolean
 }
 
 export interface FilterStep extends Output {
@@ -93,8 +95,6 @@ export interface RepartitionStep extends Output {
   readonly input: Step
   readonly name: string
   readonly keepsNullKeys: boolean
-  /** Whether the records keep their key, and move only because of `readsInput`. */
-  readonly movesInput?: boolean
 }
 
 /** Which version of a table's row a row of a stream joins. */
@@ -191,6 +191,8 @@ export interface WindowResultsStep extends Output {
   readonly input: AggregateStep
   /** Whether the clock of the aggregating task assigns and closes the windows. */
   readonly usesWallClock: boolean
+  /** Whether an equal step can supply its rows. See repeated-windows.ts. */
+  readonly mayBeShared: boolean
 }
 
 /** The end of a subquery. It changes no row. */
@@ -266,7 +268,7 @@ export interface AggregateStep extends Output {
   readonly ttlMs: number | undefined
   readonly keys: readonly Typed[]
   readonly needsRepartition: boolean
-  /** As in `RepartitionStep`. */
+  /** Whether the rows keep their key, and move only because of `readsInput`. */
   readonly movesInput: boolean
   readonly calls: readonly TypedCall[]
   readonly window: WindowClause | undefined
@@ -328,7 +330,7 @@ export const isDistinct = ({ definition, overload }: TypedCall) =>
 
 /** Whether the step's input reaches it through a repartition topic. */
 export function isExchange(step: Step): boolean {
-  if (step.kind === 'source') return step.isTable
+  if (step.kind === 'source') return step.isRepartitioned
   if (step.kind === 'aggregate') return step.needsRepartition
   if (step.kind === 'window') return step.type === 'SESSION'
   return ['repartition', 'rank', 'over', 'updatingJoin'].includes(step.kind)
@@ -354,7 +356,8 @@ export const readsInput = (step: Step) => localSources(step).length > 0
  * topic run in one task. If that task also read a repartition topic, it could be its own upstream,
  * and would wait for its own progress in event time. Such a step is therefore repartitioned too.
  */
-export const readsSharedTopic = (step: Step) => localSources(step).some(({ isShared }) => isShared)
+export const readsSharedTopic = (step: Step) =>
+  localSteps(step).some((local) => local.kind === 'source' && local.isShared && !isExchange(local))
 
 export function project(input: Step, columns: readonly Typed[]): ProjectStep {
   const types = columns.map(({ type }) => type)

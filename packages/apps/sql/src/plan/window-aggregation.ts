@@ -57,6 +57,7 @@ export function planWindowAggregation(
     kind: 'windowResults',
     input: aggregate,
     usesWallClock,
+    mayBeShared: planning.decisions.sharesRepeatedWindows,
     isTable: false,
     key: noKey,
     types,

@@ -141,7 +141,7 @@ function localRows(
   if (!isSorted && !calls.some(isDistinct)) return rows
   // If the query joins this table by event time, the sort needs a task of its own. The join's task
   // does not hold its time back for the queries that write the table's input.
-  const moves = needsRepartition || (isSorted && versionedSteps.has(step))
+  const moves = needsRepartition || step.movesInput || (isSorted && versionedSteps.has(step))
   const local = moves ? rows.repartition({ ...serdes, name }) : rows
   return isSorted ? sortedByTime(local, { ...serdes, name: `${name}-sort` }) : local
 }

@@ -1,6 +1,6 @@
 // What test/sql/standard-windows.test.ts cannot see in a final result: time, state and rejections.
 import { beforeEach, describe, expect, it } from 'vitest'
-import { planIfSupported } from '../engine/stored-query.ts'
+import { compilePersistentQuery } from '../engine/compile-query.ts'
 import { feed, type Input, TestEngine } from '../testing/test-engine.ts'
 
 let engine: TestEngine
@@ -219,12 +219,14 @@ describe('a window aggregation that occurs twice', () => {
   })
 
   it.each([
-    ['v > 0', false],
-    ['v > 1', true],
-  ])('continues from state version 4 only if the copies differ: %s', async (second, continues) => {
-    const plan = await engine.execute(`CREATE STREAM out AS ${union('v > 0', second)};`)
-    const stored = { ...engine.catalog.queries.get(plan!.queryId!)!, stateVersion: 4 }
-    expect(planIfSupported(stored, engine.runtime.functions) !== undefined).toBe(continues)
+    [4, 2],
+    [5, 1],
+  ])('of state version %d keeps its %d copies of the state', async (stateVersion, copies) => {
+    const plan = await engine.execute(`CREATE STREAM out AS ${union('v > 0', 'v > 0')};`)
+    const stored = { ...engine.catalog.queries.get(plan!.queryId!)!, stateVersion }
+    const { topology } = compilePersistentQuery(stored, engine.runtime)
+    const stores = topology.plan('test').subtopologies.flatMap(({ stores }) => stores)
+    expect(stores.filter(({ name }) => /^aggregate\d*$/.test(name))).toHaveLength(copies)
   })
 
   it('cannot be replaced with two different ones, because only one has state', async () => {

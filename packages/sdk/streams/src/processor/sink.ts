@@ -10,6 +10,7 @@ import { partitionForKey } from '@naru/client'
 import { ScatteredOutputError } from '../errors.ts'
 import { withoutStaleHeaders } from '../state/schema-headers.ts'
 import { checkName, type SinkNode } from '../topology/graph.ts'
+import { type InheritedPlacement, partitioners } from '../topology/inherited-placement.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import { isOrderedInPlace } from '../topology/reroutes.ts'
 import type { WindowedSerde } from '../windowed.ts'
@@ -17,7 +18,7 @@ import { Origins } from './origins.ts'
 import type { OutputProgress } from './output-progress.ts'
 import type { OutputRecord } from './ports.ts'
 import type { ProgressWriter } from './progress.ts'
-import { SerdeFailure } from './step-runner.ts'
+import { SerdeFailure, type Step } from './step-runner.ts'
 import type { TaskScope } from './task-scope.ts'
 
 function fail(cause: unknown): never {
@@ -33,6 +34,17 @@ function ownPartitions(partition: number, tasks: number) {
       : partition + tasks * (turn++ % Math.ceil((count - partition) / tasks))
 }
 
+/** The partition in which an earlier release has built the state of a key. */
+function inheritedPartitionOf(
+  { partitioner, inputPartitions, hashesInput }: InheritedPlacement,
+  key: Buffer,
+  step: Step | undefined,
+): number | undefined {
+  if (partitioner === 'unknown') return undefined
+  const inputKey = hashesInput ? step?.payload?.().key : undefined
+  return partitioners[partitioner](inputKey ?? key, inputPartitions)
+}
+
 /** Returns the function that serializes records and stages them as output of the current step. */
 export function sinkOf(
   node: SinkNode,
@@ -40,7 +52,7 @@ export function sinkOf(
   progress: ProgressWriter | undefined,
   output: OutputProgress | undefined,
 ): (record: StreamRecord) => void {
-  const { keySerde, valueSerde, partitioner } = node
+  const { keySerde, valueSerde, partitioner, placement } = node
   const { windowBytes } = keySerde as Partial<WindowedSerde<unknown>>
   const origins = node.isRepartition ? new Origins(options.subtopology.originTopics) : undefined
   const { subtopology, partition: own, partitionCountOf } = options
@@ -48,9 +60,14 @@ export function sinkOf(
   const keyless = node.isOrdered ? ownPartitions(own, tasks) : undefined
   const isChecked = tasks > 1 && isOrderedInPlace(node, subtopology.nodes)
 
-  function partitionOf(record: StreamRecord, key: Buffer | null): OutputRecord['partition'] {
+  function partitionOf(
+    record: StreamRecord,
+    key: Buffer | null,
+    step: Step | undefined,
+  ): OutputRecord['partition'] {
     if (partitioner !== undefined) return (count) => partitioner(record.key, record.value, count)
     const hashed = windowBytes === undefined ? key : key?.subarray(0, -windowBytes)
+    if (placement && hashed) return inheritedPartitionOf(placement, hashed, step) ?? own
     if (isChecked) return (count) => checkedPartitionOf(hashed, count)
     if (!hashed) return keyless
     return windowBytes === undefined ? undefined : (count) => partitionForKey(hashed, count)
@@ -79,13 +96,14 @@ export function sinkOf(
     topic: string,
     record: StreamRecord,
     stamp: StreamRecord['headers'] | undefined,
+    step: Step | undefined,
     key: Buffer | null,
     value: Buffer | null,
   ): OutputRecord {
     const { timestamp } = record
     let headers = withoutStaleHeaders(record.headers, { key, value })
     if (stamp !== undefined) headers = headers.length === 0 ? stamp : headers.concat(stamp)
-    return { topic, partition: partitionOf(record, key), key, value, timestamp, headers }
+    return { topic, partition: partitionOf(record, key, step), key, value, timestamp, headers }
   }
 
   return (record) => {
@@ -93,6 +111,7 @@ export function sinkOf(
       typeof node.topic === 'string' ? node.topic : checkName('A topic name', node.topic(record))
     const headers = withoutStaleHeaders(record.headers)
     const stamp = stampOf(record)
+    const step = runner.current
     output?.onWrite(record.timestamp)
     try {
       const key =
@@ -105,8 +124,11 @@ export function sinkOf(
           : valueSerde.serialize(record.value, { topic, isKey: false, headers })
       runner.send(
         key instanceof Promise || value instanceof Promise
-          ? Promise.all([key, value]).then((pair) => outputOf(topic, record, stamp, ...pair), fail)
-          : outputOf(topic, record, stamp, key, value),
+          ? Promise.all([key, value]).then(
+              (pair) => outputOf(topic, record, stamp, step, ...pair),
+              fail,
+            )
+          : outputOf(topic, record, stamp, step, key, value),
       )
     } catch (cause) {
       fail(cause)

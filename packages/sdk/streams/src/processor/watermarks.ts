@@ -139,6 +139,20 @@ export const encodeVersionsSince = (time: number) => ` since=${time}`
 export const versionsSinceOf = (metadata: string) =>
   Number(/ since=(-?\d+)/.exec(metadata)?.[1] ?? partitionTimeOf(metadata))
 
+/** The metadata with which one input takes the place of several, and keeps their latest times. */
+export function mergedTimesOf(metadata: readonly string[]): string {
+  const times = new Map<string, number>()
+  const fields = metadata.join(' ').matchAll(/ (?!channels=|unmarked=)([\w-]{8})=(-?\d+)(?= |$)/g)
+  for (const [, id = '', time] of fields)
+    times.set(id, Math.max(times.get(id) ?? -1, parseTime(time)))
+  const watermarks = times.entries().map(([id, time]) => `${id}=${time}`)
+  return (
+    [version, Math.max(-1, ...metadata.map(partitionTimeOf)), ...watermarks].join(' ') +
+    encodeVersionsSince(Math.max(-1, ...metadata.map(versionsSinceOf))) +
+    encodePendingTime(Math.min(...metadata.map(pendingTimeOf)))
+  )
+}
+
 function parseTime(text: string | undefined): number {
   return Number.isSafeInteger(Number(text)) ? Number(text) : -1
 }

@@ -6,6 +6,7 @@
 import type { Client, TopicPartition, TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { TopologyError } from '../errors.ts'
+import { withInheritance } from '../topology/inherited-placement.ts'
 import {
   orderedOutputsOf,
   resolvePartitions,
@@ -19,6 +20,7 @@ import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { findInputChanges } from './input-changes.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
+import { beginMigration, finishMigration } from './migration.ts'
 import type { TopicLimits } from './topic-limits.ts'
 
 const ignoreMissing = ignoring(kafkaErrors.UNKNOWN_TOPIC_OR_PARTITION)
@@ -56,16 +58,20 @@ export async function deploy(
   config: StreamsConfig,
   limits: TopicLimits,
   scatteredSinks: ReadonlySet<string>,
+  inputClient = client,
 ): Promise<Deployment> {
   const topics = await describeInputs(client, declaredPlan)
-  const plan = await withReroutes(client, declaredPlan, scatteredSinks)
+  const { applicationId } = config
+  const countOf = (topic: string) => topics.get(topic)?.partitions.length ?? 0
+  const counts = new Map(declaredPlan.inputTopics.map((name) => [name, countOf(name)]))
+  const routed = await withReroutes(client, declaredPlan, scatteredSinks)
+  const stored = await beginMigration(client, inputClient, routed, counts, applicationId)
+  const plan = withInheritance(routed, stored.inheritance ?? {}, counts)
   const sideOutputs = (['deadLetterTopic', 'lateRecordTopic'] as const).flatMap((option) => {
     const topic = config[option]
     if (topic === undefined || !plan.inputTopics.includes(topic)) return topic ?? []
     throw new TopologyError(`${option} must not be an input topic, got ${topic}`)
   })
-  const countOf = (topic: string) => topics.get(topic)?.partitions.length ?? 0
-  const counts = new Map(plan.inputTopics.map((name) => [name, countOf(name)]))
   for (const name of plan.repartitionTopics.keys()) {
     const existing = await client.admin.findTopic(name)
     if (existing !== undefined) counts.set(name, existing.partitions.length)
@@ -91,8 +97,10 @@ export async function deploy(
     plan,
     await Promise.all(wanted),
     counts,
+    stored,
     config,
   )
+  if (stored.isEarlier) await finishMigration(client, plan, stored.inheritance, applicationId)
   for (const view of internal.views) topics.set(view.name, view)
   const outputs = plan.subtopologies.flatMap(({ sinkTopics }) => sinkTopics).concat(sideOutputs)
   await Promise.all(outputs.map(requireOutput))
@@ -112,7 +120,7 @@ export async function deploy(
   )
   const { manifestId: incarnation } = internal
   const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
-  const inputChanges = await findInputChanges(client, config.applicationId, incarnation, inputs)
+  const inputChanges = await findInputChanges(client, applicationId, incarnation, inputs)
   const found = { ...inputChanges, incarnation }
   return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
 }

@@ -7,15 +7,15 @@ import { type Client, NaruError, type TopicView } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { TopologyError } from '../errors.ts'
 import { type InternalTopic, noRetention, type TopologyPlan } from '../topology/plan.ts'
-import { isGatheredTopic } from '../topology/reroutes.ts'
 import type { StreamsConfig } from './config.ts'
 import { ignoring } from './failures.ts'
 import {
+  type Layout,
   layoutKey,
   type Manifest,
   manifestTopicOf,
-  readLayout,
   repartitionContent,
+  retiredContent,
   updateManifest,
 } from './manifest.ts'
 
@@ -29,11 +29,10 @@ export async function ensureInternalTopics(
   plan: TopologyPlan,
   topics: readonly InternalTopic[],
   counts: ReadonlyMap<string, number>,
+  { manifest, isMarked, isEarlier }: Layout,
   config: StreamsConfig,
 ): Promise<{ manifestId: string; views: TopicView[] }> {
   const { applicationId } = config
-  const { manifest, isMarked, isEarlier } = await readLayout(client, applicationId)
-  if (isEarlier) checkEarlierLayout(manifest, plan, config)
   const names = topics.map(({ name }) => name)
   const unused = [...manifest].filter(([name]) => !names.includes(name))
   for (const name of names) {
@@ -42,7 +41,9 @@ export async function ensureInternalTopics(
   }
   await checkOrphans(
     client,
-    unused.flatMap(([name, { exists }]) => (exists ? name : [])),
+    unused.flatMap(([name, { exists, content }]) =>
+      exists && content !== retiredContent ? name : [],
+    ),
     config,
   )
 
@@ -60,7 +61,7 @@ export async function ensureInternalTopics(
   }
   // List new topics before creating them, so that a reset finds them even after a crash.
   await updateManifest(client, applicationId, [
-    ...(isMarked ? [] : [[layoutKey, { content: 'layout' }] as const]),
+    ...(isMarked || isEarlier ? [] : [[layoutKey, { content: 'layout' }] as const]),
     ...added.map((name) => [name, { content: contentOf(plan, name) }] as const),
     ...unused.filter(([, { exists }]) => !exists).map(([name]) => [name, null] as const),
   ])
@@ -92,23 +93,6 @@ function contentOf({ subtopologies }: TopologyPlan, topic: string): string {
 }
 
 const resetHint = (applicationId: string) => `run \`naru streams reset ${applicationId}\``
-
-/**
- * An earlier release has left each key's state in the task of its input partition, and its
- * watermarks with the offsets of that partition. A task that now reads a new repartition topic
- * would look for both in the wrong place.
- */
-function checkEarlierLayout(
-  manifest: Manifest,
-  { repartitionTopics }: TopologyPlan,
-  { applicationId }: StreamsConfig,
-): void {
-  const added = repartitionTopics.keys().find((it) => !manifest.has(it) && !isGatheredTopic(it))
-  if (added === undefined) return
-  throw new TopologyError(
-    `An earlier release has built the state of ${applicationId} without the topic ${added}, through which its input now passes. The state is kept for that release. To reprocess, ${resetHint(applicationId)}`,
-  )
-}
 
 function inputCountsOf(
   { subtopologies }: TopologyPlan,

@@ -3,6 +3,7 @@
  * `orders-v2-totals-changelog` may belong to `orders` or to `orders-v2`.
  */
 import type { Client, TopicView } from '@naru/client'
+import type { Inheritance } from '../topology/inherited-placement.ts'
 
 export const manifestTopicOf = (applicationId: string) => `${applicationId}-streams-manifest`
 
@@ -15,6 +16,12 @@ const inputPrefix = 'input:'
  */
 export const layoutKey = 'layout:repartitioned'
 
+/** The key of the entry with the `inheritance` of an application that such a release has run. */
+export const inheritanceKey = 'layout:inherited'
+
+/** The `content` of a topic that only such a release has used. It stays until a reset. */
+export const retiredContent = 'retired records'
+
 /** The `content` of a repartition topic. */
 export const repartitionContent = 'repartitioned records'
 
@@ -25,6 +32,7 @@ export interface ManifestEntry {
   readonly partitions?: number
   /** For a changelog, the partition counts of the input topics that reach its store directly. */
   readonly inputCounts?: Readonly<Record<string, number | undefined>>
+  readonly inheritance?: Inheritance
   /**
    * Set once the topic exists. The IDs are void in a manifest topic with another ID, as after a
    * migration to another cluster.
@@ -38,8 +46,15 @@ export type Manifest = ReadonlyMap<string, ManifestEntry & { readonly exists: bo
 export const readManifest = async (client: Client, applicationId: string): Promise<Manifest> =>
   (await readLayout(client, applicationId)).manifest
 
-/** `isEarlier` is true if only releases without `layoutKey` have run the application. */
-export async function readLayout(client: Client, applicationId: string) {
+export interface Layout {
+  readonly manifest: Manifest
+  readonly isMarked: boolean
+  /** Whether only releases without `layoutKey` have run the application. */
+  readonly isEarlier: boolean
+  readonly inheritance: Inheritance | undefined
+}
+
+export async function readLayout(client: Client, applicationId: string): Promise<Layout> {
   const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
   const values = existing.has(manifestTopicOf(applicationId))
     ? await readValues(client, applicationId, '')
@@ -51,7 +66,8 @@ export async function readLayout(client: Client, applicationId: string) {
       .map(([topic, value]) => [topic, { ...JSON.parse(value), exists: existing.has(topic) }]),
   )
   const isMarked = values.has(layoutKey)
-  return { manifest, isMarked, isEarlier: values.size > 0 && !isMarked }
+  const { inheritance }: Partial<ManifestEntry> = JSON.parse(values.get(inheritanceKey) ?? '{}')
+  return { manifest, isMarked, isEarlier: values.size > 0 && !isMarked, inheritance }
 }
 
 /** The IDs of the input topics, by name, as the application has last seen them in this cluster. */

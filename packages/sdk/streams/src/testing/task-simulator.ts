@@ -14,11 +14,13 @@ import type {
 } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { rerouted } from '../runtime/choose-reroutes.ts'
+import { chooseInheritance, type EarlierState, firstOffsetsOf } from '../runtime/earlier-layout.ts'
 import type { ApplicationProbe } from '../runtime/upstream.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
 import { StoreView } from '../state/store-view.ts'
+import { type Inheritance, withInheritance } from '../topology/inherited-placement.ts'
 import { orderedOutputsOf, resolvePartitions, type TopologyPlan } from '../topology/plan.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import type { Topology } from '../topology/topology.ts'
@@ -79,6 +81,17 @@ function latestOf(offsets: readonly TaskOffset[]): TaskOffset[] {
   return [...new Map(ascending.map((at) => [`${at.topic} ${at.partition}`, at])).values()]
 }
 
+const applicationIdOf = (plan: TopologyPlan) => plan.subtopologies[0]?.applicationId as string
+
+function simulatedInheritance(plan: TopologyPlan, state: EarlierState, topics: SimulatedTopics) {
+  const isProcessed = (topic: string, { partition, offset }: StoredRecord) =>
+    state.offsets.some(
+      (at) => at.topic === topic && at.partition === partition && at.offset > offset,
+    )
+  const sampleOf = (topic: string) => topics.read(topic).filter((it) => isProcessed(topic, it))
+  return chooseInheritance(plan, state, new Map(plan.inputTopics.map((it) => [it, sampleOf(it)])))
+}
+
 /**
  * Runs every task of a topology under exactly-once, on topics in memory and in virtual time. The
  * seed decides the speed of each task, and when it fetches, commits, is killed and restores, and
@@ -93,6 +106,8 @@ export class TaskSimulator implements Disposable {
   #plans: readonly TopologyPlan[]
   /** The topics whose partition count is not that of the option. */
   readonly #counts = new Map<string, number>()
+  /** What `load` has found, by application ID. */
+  readonly #loaded = new Map<string, { inheritance: Inheritance; offsets: TaskOffset[] }>()
   #tasks: SimulatedTask[] = []
   /** The tasks of earlier deployments, for their metrics. */
   readonly #retired: SimulatedTask[] = []
@@ -245,13 +260,26 @@ export class TaskSimulator implements Disposable {
     return this.#topics.read(topic)
   }
 
-  /** Takes over from an earlier run. Call it first. */
-  load({ logs, offsets }: ClusterState): void {
-    for (const log of logs) this.#topics.load(log)
-    for (const task of this.#tasks) {
-      const { applicationId } = task.options.subtopology
-      task.load(offsets.filter((at) => at.applicationId === applicationId))
+  /**
+   * Takes over from an earlier run. Call it first.
+   * @param isEarlier Whether that was of a release that kept state in the tasks of its inputs.
+   */
+  load({ logs, offsets }: ClusterState, isEarlier = false): void {
+    const counts = this.#counts
+    counts.clear()
+    for (const log of logs) {
+      this.#topics.load(log)
+      counts.set(log.topic, Math.max(counts.get(log.topic) ?? 0, log.partition + 1))
     }
+    for (const plan of this.#plans) {
+      const id = applicationIdOf(plan)
+      for (const topic of plan.inputTopics) counts.set(topic, this.#countOf(topic))
+      const state = { counts, offsets: offsets.filter((at) => at.applicationId === id) }
+      const inheritance = isEarlier ? simulatedInheritance(plan, state, this.#topics) : {}
+      const first = firstOffsetsOf(plan, inheritance, state.offsets)
+      this.#loaded.set(id, { inheritance, offsets: [...state.offsets, ...first] })
+    }
+    this.#deploy()
   }
 
   /** The partitions of a store. */
@@ -298,16 +326,15 @@ export class TaskSimulator implements Disposable {
     }
     const probe = this.#probe()
     for (const [index, declared] of this.#plans.entries()) {
-      const id = declared.subtopologies[0]?.applicationId
-      const offsets = latestOf(
-        previous
-          .filter(({ options }) => options.subtopology.applicationId === id)
-          .flatMap(({ committed }) => committed),
-      )
+      const id = applicationIdOf(declared)
+      const { inheritance = {}, offsets: loaded = [] } = this.#loaded.get(id) ?? {}
+      const own = previous.filter(({ options }) => options.subtopology.applicationId === id)
+      const offsets = latestOf([...loaded, ...own.flatMap(({ committed }) => committed)])
       for (const topic of declared.inputTopics) counts.set(topic, this.#countOf(topic))
       const scattered = this.#scattered.filter(({ applicationId }) => applicationId === id)
       const scatteredSinks = new Set(scattered.map(({ sink }) => sink))
-      const plan = rerouted(declared, new Set(counts.keys()), scatteredSinks)
+      const routed = rerouted(declared, new Set(counts.keys()), scatteredSinks)
+      const plan = withInheritance(routed, inheritance, counts)
       for (const topic of orderedOutputsOf(plan).values()) counts.set(topic, this.#countOf(topic))
       const { taskCounts, internalTopics } = resolvePartitions(plan, counts)
       for (const { name, partitions, mayGrow } of internalTopics) {

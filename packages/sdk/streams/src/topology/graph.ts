@@ -5,6 +5,7 @@
 import type { Deserializer, Serializer } from '@naru/client'
 import { TopologyError } from '../errors.ts'
 import type { StoreDefinition } from '../state/store-definition.ts'
+import type { InheritedPlacement } from './inherited-placement.ts'
 import type { ProcessorSupplier, StreamRecord } from './processor-api.ts'
 
 /** The options of `Topology.addSource`. */
@@ -111,6 +112,7 @@ export interface SinkNode extends SinkOptions {
   readonly name: string
   /** Set by the plan. */
   readonly isRepartition?: boolean
+  readonly placement?: InheritedPlacement | undefined
 }
 
 export type TopologyNode = SourceNode | ProcessorNode | SinkNode
