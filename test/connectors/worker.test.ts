@@ -497,27 +497,18 @@ it("refuses a change of offsets that those in the sink's target would override",
   expect((await call(`DELETE ${path}/offsets`)).status).toBe(200)
 })
 
-it('fails a source whose masked column was renamed while it was not running', async () => {
-  const config = {
+it('tells a source which columns its transforms hide', async () => {
+  await cluster.put('masked', {
     'connector.class': 'Copier',
     topic: 'masked',
-    'errors.tolerance': 'all',
-    transforms: 'mask',
+    transforms: 'unwrap,mask',
+    'transforms.unwrap.type': 'ExtractNewRecordState',
     'transforms.mask.type': 'MaskField$Value',
     'transforms.mask.fields': 'ssn',
-  }
-  await cluster.put('masked', { ...config, column: 'ssn' })
-  await poll(() => offsets('masked')).toHaveLength(2)
-  await call('PATCH /connectors/masked/config', { column: 'tax_id' })
-  const task = async () => (await call('GET /connectors/masked/status')).body.tasks[0]
-  await poll(task).toMatchObject({
-    state: 'FAILED',
-    trace: expect.stringContaining('gained tax_id'),
   })
-  expect((await task()).trace).not.toContain('secret')
-  const records = cluster.client.consume('masked', { from: 'earliest', untilEnd: true })
-  const values = await Array.fromAsync(records, ({ value }) => String(value))
-  expect(new Set(values)).toEqual(new Set(['{"ssn":""}']))
+  await poll(() => offsets('masked')).toHaveLength(1)
+  const values = (await cluster.records('masked')).map(({ value }) => String(value))
+  expect(values).toEqual(['{"hidden":["ssn"]}'])
 })
 
 it('refuses to reset a source while its topic would keep deleted rows', async () => {

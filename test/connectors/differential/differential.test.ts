@@ -25,9 +25,6 @@ beforeAll(() => Promise.all(installers.map((install) => install())))
 /** A short round can exceed the usual timeout on a busy machine. */
 vi.setConfig({ testTimeout: isExtended ? 1_800_000 : 600_000 })
 
-/** The feature whose known fault docs/internals/TESTING.md describes. */
-const excluded = /endangered column under a transform/
-
 function seedsOf(counts: { short: number; extended: number }): number[] {
   const length = Math.min(roundCount(counts), seedsPerRound)
   const first = seed - (seed % seedsPerRound)
@@ -39,7 +36,7 @@ const servers = new Servers()
 afterAll(() => servers[Symbol.asyncDispose]())
 
 it.concurrent(`hidden columns, outboxes and failovers end well or fail visibly (seed ${seed})`, async () => {
-  const options = { kinds: Object.keys(sourcesByKind), sources: ['postgres', 'mysql'], excluded }
+  const options = { kinds: Object.keys(sourcesByKind), sources: ['postgres', 'mysql'] }
   const incidents = await runIncidents(servers, seedsOf({ short: 3, extended: 20 }), options)
   const failed = incidents.filter(({ failure }) => failure !== undefined)
   expect(failed.map((incident) => incident.describeFailure(true))).toEqual([])

@@ -131,12 +131,7 @@ export class Choices extends SeededRandom {
 
   /** Whether to use a feature. */
   uses(feature: string, probability = 1): boolean {
-    return this.chance(probability) && this.takes(feature)
-  }
-
-  /** Uses a feature unless it is excluded, and draws no number. */
-  takes(feature: string): boolean {
-    if (!this.allows(feature)) return false
+    if (!this.chance(probability) || !this.allows(feature)) return false
     this.features.add(feature)
     return true
   }

@@ -110,17 +110,13 @@ const relay = defineSource({
 /** Copies one row, and would never delete it. */
 const copier = defineSource({
   name: 'Copier',
-  keys: {
-    topic: { type: 'string', documentation },
-    column: { type: 'string', default: 'id', documentation },
-  },
+  keys: { topic: { type: 'string', documentation } },
   copiesWithoutDeletes: () => true,
-  async *read({ config: { topic, column }, requestCommit, clock, signal }) {
-    const fields = [{ name: column, schema: { type: 'string' } }]
-    const schema = { type: 'struct', name: `${topic}.Value`, fields }
+  async *read({ config: { topic }, fieldVisibility, requestCommit, clock, signal }) {
+    const hidden = ['id', 'ssn'].filter((field) => fieldVisibility?.(topic, field) === 'hidden')
     requestCommit()
     yield {
-      records: [{ topic, key: nothing, value: { schema, value: { [column]: 'secret' } } }],
+      records: [{ topic, key: nothing, value: { schema: null, value: { hidden } } }],
       offsets: [{ partition: { topic }, offset: { copied: true } }],
     }
     await sleep(clock, 3_600_000, signal)

@@ -100,6 +100,14 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
     | undefined
   /** Whether a transform turns the change events for a topic into the messages of an outbox. */
   isOutbox?(topic: string): boolean
+  /**
+   * Tells what the transforms do with a field of the rows in the change events for a topic: they
+   * mask or remove it, their config names it as visible, or neither. They match only names, so the
+   * source must not send a `hidden` column under another one. Undefined if no transform can hide.
+   */
+  readonly fieldVisibility?:
+    | ((topic: string, field: string) => 'hidden' | 'approved' | undefined)
+    | undefined
 }
 
 /** A connector that reads records from another system. Created by `defineSource`. */

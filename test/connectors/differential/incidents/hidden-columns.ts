@@ -169,10 +169,7 @@ export async function runHiddenColumn(incident: Incident, store: SqlStore): Prom
   const rule = choices.oneOf(isSound ? soundRules(namespace) : unsoundRules(namespace))
   const isLate = choices.uses('late table with a hidden column', 0.15)
   const count = isSound ? 1 + choices.below(3) : 0
-  const isHarmed =
-    isSound &&
-    choices.chance(0.7) &&
-    (rule['transforms'] === undefined || choices.takes('endangered column under a transform'))
+  const isHarmed = isSound && choices.chance(0.7)
   const harmfulAt = isHarmed ? choices.below(count) : undefined
   const judge = (problem: string | undefined) => {
     if (problem !== undefined && isSound && !isLate && harmfulAt === undefined)

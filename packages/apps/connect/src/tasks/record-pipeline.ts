@@ -4,7 +4,7 @@ import type { ConnectHeader, ConnectRecord, SinkRecord } from '@naru/connect-api
 import { type Converter, nullData } from '@naru/data'
 import type { RecordPart } from '../config/converter-config.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
-import { buildTransforms, HiddenColumns, type TransformStep } from '../transforms/index.ts'
+import { buildTransforms, type TransformStep } from '../transforms/index.ts'
 import { describeRecord, type ErrorHandler, type Stage } from './error-handler.ts'
 import { isStaleHeader } from './schema-headers.ts'
 import type { TaskHost, TaskRun } from './task.ts'
@@ -27,7 +27,6 @@ export interface Decoded {
 
 /** Converts one batch at a time. */
 export class RecordPipeline {
-  readonly hiddenColumns = new HiddenColumns()
   readonly #run: PipelineRun
   readonly #errors: PipelineErrors
   readonly #stages: Readonly<Record<RecordPart, ConverterStage>>
@@ -50,7 +49,6 @@ export class RecordPipeline {
     const { steps } = buildTransforms(run.plan.resolved, run.plan.type, {
       classes: run.host.planner.plugins,
       logger: run.logger,
-      columns: this.hiddenColumns,
     })
     this.#transforms = steps.map((step) => ({ ...step, name: 'TRANSFORMATION' }))
     this.#stage = this.#stages.key

@@ -7,7 +7,6 @@ import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { buildTransforms } from '../transforms/index.ts'
 import { ErrorHandler } from './error-handler.ts'
-import { outboxTest } from './outbox-topics.ts'
 import { RecordChecks } from './record-checks.ts'
 import { RecordPipeline } from './record-pipeline.ts'
 import { SourceMarks } from './source-marks.ts'
@@ -16,6 +15,7 @@ import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
 import { readLastRecords, topicReader } from './topic-reader.ts'
 import { PartitionCheck } from './topics.ts'
+import { outboxTest, visibilityTest } from './transform-probes.ts'
 import { encodeWritable, isCompactedTopic, type TruncationContext } from './truncations.ts'
 import { settlesWithin } from './waiting.ts'
 
@@ -118,7 +118,6 @@ class SourceRunner {
   async run(): Promise<void> {
     const { host, clock, logger } = this.#run
     const ended = new AbortController()
-    this.#pipeline.hiddenColumns.restore(this.#offsets.list())
     const batches = this.#read(AbortSignal.any([this.#run.signal, ended.signal]))
     try {
       await this.#forward(batches)
@@ -162,6 +161,7 @@ class SourceRunner {
       findRejected:
         host.origins && !this.#pipeline.isOutbox ? this.#checks.findRejected : undefined,
       isOutbox: outboxTest(steps),
+      fieldVisibility: visibilityTest(steps),
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()
@@ -193,7 +193,7 @@ class SourceRunner {
       isCommitDue ||= this.#isCommitRequested
       this.#isCommitRequested = false
       const records = await this.#checks.encode(batch.records)
-      await this.#send(records, this.#pipeline.hiddenColumns.storeWith(batch))
+      await this.#send(records, batch)
       // A source that never waits must not starve the heartbeats or the other tasks.
       await new Promise<void>((resolve) => clock.setImmediate(resolve))
     }

@@ -25,6 +25,13 @@ export interface TransformStep {
   readonly className: string
   /** Returns null to drop the record. Throws `DataError` if it cannot be transformed. */
   readonly apply: Transform
+  /** Set if the step masks or removes fields by their names. */
+  readonly hiding?: {
+    /** Its `naru.visible.fields`. */
+    readonly visible: readonly string[]
+    /** Obeys the step's predicate only if the record's original topic alone decides that. */
+    readonly apply: Transform
+  }
 }
 
 export interface TransformChain {
@@ -43,7 +50,6 @@ export interface ChainOptions {
   /** The classes that a config may name. Default: the built-in ones. */
   readonly classes?: Classes
   readonly logger?: Logger
-  readonly columns?: PluginContext['columns']
 }
 
 const maxAliases = 100
@@ -58,18 +64,16 @@ const stepKeys = {
 export function buildTransforms(
   config: RawConfig,
   connectorType: 'source' | 'sink',
-  { classes = { transformations, predicates }, logger = silentLogger, columns }: ChainOptions = {},
+  { classes = { transformations, predicates }, logger = silentLogger }: ChainOptions = {},
 ): TransformChain {
-  const reader = new ChainReader(config, { connectorType, logger, columns })
+  const reader = new ChainReader(config, { connectorType, logger })
   const conditions = new Map(
     reader
       .aliases('predicates')
-      .map((alias) => [
-        alias,
-        reader.instance(`predicates.${alias}.`, classes.predicates, {})?.instance,
-      ]),
+      .map((alias) => [alias, reader.instance(`predicates.${alias}.`, classes.predicates, {})]),
   )
-  const steps = reader.aliases('transforms').flatMap((alias) => {
+  let isRoutedByContent = false
+  const steps = reader.aliases('transforms').flatMap((alias): TransformStep | [] => {
     const prefix = `transforms.${alias}.`
     const built = reader.instance(prefix, classes.transformations, stepKeys)
     const { predicate, negate } = reader.parse(prefix, stepKeys) ?? { predicate: '', negate: false }
@@ -80,8 +84,15 @@ export function buildTransforms(
     if (built === undefined) return []
     const condition = conditions.get(predicate)
     const applies: Predicate = (record) =>
-      condition === undefined || checkedMatch(condition(record)) !== negate
-    return stepOf(alias, built.name, built.instance, applies)
+      condition === undefined || checkedMatch(condition.instance(record)) !== negate
+    const { name, instance, options } = built
+    const step = stepOf(alias, name, instance, applies)
+    isRoutedByContent ||= name.includes('.ExtractTopic$') || Boolean(options['route.by.field'])
+    if (!/\.(Mask|Replace)Field\$(Key|Value)$/.test(name)) return step
+    const isByTopic = condition?.name.endsWith('.TopicNameMatches') && !isRoutedByContent
+    const visible = (options['naru.visible.fields'] ?? []) as readonly string[]
+    const { apply } = isByTopic ? step : stepOf(alias, name, instance, () => true)
+    return { ...step, hiding: { visible, apply } }
   })
   return { steps, problems: reader.problems, warnings: reader.warnings }
 }
@@ -200,11 +211,12 @@ class ChainReader {
     const config = this.parse(prefix, plugin.keys)
     try {
       if (config === undefined) return undefined
-      const apply = plugin.create(config, { ...this.#context, step: prefix.slice(0, -1) })
+      const apply = plugin.create(config, this.#context)
       const delimiter = builtIn.has(plugin) && delimiterOf(config)
       const { delimiters = [] } = this.#context
       if (delimiter) this.#context = { ...this.#context, delimiters: [...delimiters, delimiter] }
-      return { name: plugin.name, instance: builtIn.has(plugin) ? blamingRecord(apply) : apply }
+      const instance = builtIn.has(plugin) ? blamingRecord(apply) : apply
+      return { name: plugin.name, instance, options: config as Readonly<Record<string, unknown>> }
     } catch (error) {
       this.problems.push(problemOf(error, prefix, `${prefix}type`))
       return undefined

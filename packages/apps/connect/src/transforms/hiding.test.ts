@@ -2,7 +2,7 @@ import { ConnectError, type ConnectRecord, type RawConfig } from '@naru/connect-
 import { type DataSchema, nullData, type Value, withInferredSchema } from '@naru/data'
 import { describe, expect, it } from 'vitest'
 import { isInvalidData } from '../plugins/invalid-data.ts'
-import { buildTransforms, HiddenColumns } from './index.ts'
+import { buildTransforms } from './index.ts'
 
 const secret = '078-05-1120'
 const v2 = { 'field.syntax.version': 'V2' }
@@ -25,14 +25,12 @@ const event = (after: Value, before: Value = null) => ({
   op: 'u',
 })
 
-const chainOf = (...steps: RawConfig[]) => chainWith(undefined, steps)
-
-function chainWith(columns: HiddenColumns | undefined, steps: RawConfig[]) {
+function chainOf(...steps: RawConfig[]) {
   const entries = steps.flatMap((step, index) =>
     Object.entries(step).map(([key, value]) => [`transforms.t${index}.${key}`, value]),
   )
   const transforms = steps.map((_, index) => `t${index}`).join()
-  const chain = buildTransforms({ transforms, ...Object.fromEntries(entries) }, 'sink', { columns })
+  const chain = buildTransforms({ transforms, ...Object.fromEntries(entries) }, 'sink')
   expect(chain.problems).toEqual([])
   return (parts: Partial<ConnectRecord>) =>
     chain.steps.reduce<ConnectRecord | null>((record, step) => record && step.apply(record), {
@@ -153,20 +151,13 @@ describe('a masked column that a migration removes', () => {
     expect(apply(rowOf('note'))?.value.value).toHaveProperty('note')
   })
 
-  it('fails a restarted source, until its config accounts for the new column', () => {
-    const batch = { records: [], offsets: [{ partition: { id: 1 }, offset: { at: 1 } }] }
-    const first = new HiddenColumns()
-    chainWith(first, [mask('ssn')])(rowOf('ssn'))
-    expect(first.storeWith({ records: [] }).offsets).toBeUndefined()
-    const { offsets } = first.storeWith(batch)
-    const restarted = (step: RawConfig) => {
-      const columns = new HiddenColumns()
-      columns.restore(offsets ?? [])
-      return chainWith(columns, [step])(rowOf('tax_id'))?.value.value
-    }
-    expectClosed(() => restarted(mask('ssn')), 'gained tax_id')
-    expect(restarted(mask('ssn,tax_id'))).toEqual({ tax_id: '' })
-    expect(restarted(mask('ssn', { 'naru.visible.fields': 'tax_id' }))).toEqual({ tax_id: secret })
+  it.each([
+    [mask('ssn,tax_id'), ''],
+    [mask('ssn', { 'naru.visible.fields': 'tax_id' }), secret],
+  ])('passes if %j accounts for the new column', (step, expected) => {
+    const apply = chainOf(step)
+    apply(rowOf('ssn'))
+    expect(apply(rowOf('tax_id'))?.value.value).toEqual({ tax_id: expected })
   })
 })
 

@@ -6,9 +6,9 @@
 import { ConnectError } from '@naru/connect-api'
 import { type DataSchema, isStruct, type Value } from '@naru/data'
 import { getOwn, HiddenFields, memoize } from '@naru/data/internal'
-import { HiddenColumns } from './hidden-columns.ts'
 import type { DataTransform, PluginContext } from './plugin.ts'
-import type { Path } from './structs.ts'
+import { renameCheck } from './renamed-fields.ts'
+import { fieldsAt, type Path } from './structs.ts'
 
 export const visibleKey = {
   'naru.visible.fields': {
@@ -43,7 +43,7 @@ export function exposure(subject: string, path: Path, field: Path, topic: string
 /** Runs `hide` only on data in which it misses none of the rule's fields. */
 export function failingClosed(
   { subject, paths, visible, removes }: HidingRule,
-  { delimiters, columns = new HiddenColumns(), step = '' }: PluginContext,
+  { delimiters }: PluginContext,
   hide: DataTransform,
 ): DataTransform {
   if (paths.length === 0) return hide
@@ -55,32 +55,23 @@ export function failingClosed(
   })
   const isKnown = (column: Path) =>
     hidden.accountsFor(column) || removes?.(column[0] as string) === true
-  const checkRenames = memoize((schema: DataSchema): true => {
-    for (const path of paths) {
-      const added = columns.successorsOf(step, schema, path, isKnown)
-      if (added.length === 0) continue
-      const names = added.map((name) => nameOf(path.with(-1, name))).join(', ')
-      throw new ConnectError(
-        `${subject} has ${nameOf(path)}, which ${schema.name} has lost while it gained ${names}`,
-        {
-          hint: 'If the column was renamed, hide its new name. Otherwise add that to naru.visible.fields',
-        },
-      )
-    }
-    return true
+  const checkRenames = renameCheck(subject, paths, isKnown)
+  // A path that the schema has misses nothing, so most records need no check.
+  const absentFrom = memoize((schema: DataSchema) => {
+    checkRenames(schema)
+    const declares = (path: Path) => fieldsAt(schema, path.slice(0, -1)).includes(path.at(-1) ?? '')
+    return paths.filter((path) => !declares(path))
   })
   return (data, record) => {
-    const { value } = data
+    const { schema, value } = data
     if (value === null) return data
-    const kept = removes === undefined ? value : withoutFields(value, removes)
-    for (const path of paths) {
-      const field = hidden.exposedBy(path, kept)
+    for (const path of schema === null ? paths : absentFrom(schema)) {
+      const field = hidden.exposedBy(path, removes ? withoutFields(value, removes) : value)
       if (field !== undefined) throw exposure(subject, path, field, record.topic)
     }
     for (const { path, twin } of twins) {
-      if (has(value, ['op']) && has(value, twin)) throw exposure(subject, path, twin, record.topic)
+      if (has(value, twin) && has(value, ['op'])) throw exposure(subject, path, twin, record.topic)
     }
-    if (data.schema !== null) checkRenames(data.schema)
     try {
       return hide(data, record)
     } catch (error) {

@@ -1,4 +1,3 @@
 export { buildTransforms, type TransformChain, type TransformStep, transformKeys } from './chain.ts'
-export { HiddenColumns } from './hidden-columns.ts'
 export { predicates } from './predicates.ts'
 export { transformations } from './transformations.ts'

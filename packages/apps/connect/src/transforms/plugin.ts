@@ -9,17 +9,12 @@ import {
   type TransformContext,
 } from '@naru/connect-api'
 import type { SchemaAndValue } from '@naru/data'
-import type { HiddenColumns } from './hidden-columns.ts'
 
 export { OptionError, type Predicate, type Transform } from '@naru/connect-api'
 
 export interface PluginContext extends TransformContext {
   /** What the earlier steps of the chain join the names of flattened fields with. */
   readonly delimiters?: readonly string[]
-  /** The prefix of the step's keys, as in `transforms.mask`. */
-  readonly step?: string
-  /** Default: none that outlast the transformation. */
-  readonly columns?: HiddenColumns | undefined
 }
 
 export type Plugin<T, Keys extends ConfigKeys = ConfigKeys> = PluginDefinition<

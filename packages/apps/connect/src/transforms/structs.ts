@@ -109,6 +109,13 @@ export function schemaAt(schema: DataSchema, path: Path): DataSchema {
   }, schema)
 }
 
+/** The names in a nested struct. None if the path leads to no struct. */
+export function fieldsAt(schema: DataSchema | undefined, [first, ...rest]: Path): string[] {
+  const fields = schema?.type === 'struct' ? schema.fields : []
+  if (first === undefined) return fields.map(({ name }) => name)
+  return fieldsAt(fields.find(({ name }) => name === first)?.schema, rest)
+}
+
 export function valueAt(value: Value, path: Path): Value {
   return path.reduce(
     (parent: Value, name) => (parent === null ? null : fieldValue(requireStruct(parent), name)),

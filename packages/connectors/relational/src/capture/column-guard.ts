@@ -1,7 +1,15 @@
-import { type CaptureConfig, isSignalTable } from './capture-config.ts'
+import { type CaptureConfig, type CaptureContext, isSignalTable } from './capture-config.ts'
 import { ColumnFilter } from './column-filter.ts'
-import { afterReassignment, type Hiding, noHiding, reviewColumns } from './hidden-columns.ts'
+import {
+  afterReassignment,
+  type Hiding,
+  noHiding,
+  type Review,
+  reviewColumns,
+} from './hidden-columns.ts'
+import { adjustName, changeTopic } from './names.ts'
 import type { TableShape, TableState } from './table-state.ts'
+import type { TableTopics } from './table-topics.ts'
 import { UnmatchedExclusions } from './unmatched-exclusions.ts'
 
 /** What DDL has done to names, for a database whose tables and columns have no ids. */
@@ -16,11 +24,22 @@ export interface Renaming {
 export class ColumnGuard {
   readonly unmatched: UnmatchedExclusions
   readonly #config: CaptureConfig
+  readonly #transforms: Review['transforms']
   /** By table id, the last name under which the table had no problem. */
   readonly #names = new Map<number, string>()
 
-  constructor(config: CaptureConfig) {
+  constructor(
+    { config, fieldVisibility }: Pick<CaptureContext, 'config' | 'fieldVisibility'>,
+    topics: TableTopics,
+  ) {
     this.#config = config
+    this.#transforms =
+      fieldVisibility &&
+      ((table, column) =>
+        fieldVisibility(
+          topics.movedTo(table) ?? changeTopic(config, table),
+          adjustName(column, config['field.name.adjustment.mode']),
+        ))
     this.unmatched = new UnmatchedExclusions(ColumnFilter.of(config))
   }
 
@@ -47,7 +66,9 @@ export class ColumnGuard {
     const filter = ColumnFilter.of(this.#config)
     const { layout, ...rest } = described ?? {}
     const shape = described && (rest as TableShape)
-    if (filter.isEmpty || isSignalTable(this.#config, table)) return { shape, hiding: undefined }
+    const transforms = this.#transforms
+    if ((filter.isEmpty && !transforms) || isSignalTable(this.#config, table))
+      return { shape, hiding: undefined }
     const stored = afterReassignment(hidingOf(previous), reassigned)
     const alias = formerName ?? this.#names.get(layout?.tableId ?? -1) ?? table
     const isNews = alias !== table && !stored.aliases.includes(alias)
@@ -55,7 +76,13 @@ export class ColumnGuard {
     if (shape === undefined || layout === undefined) return { shape, hiding: before }
     const earlier = namesIn(previous?.shape)
     this.unmatched.onTable(table, layout)
-    const { hiding, problem } = reviewColumns(before, { filter, table, layout, earlier })
+    const { hiding, problem } = reviewColumns(before, {
+      filter,
+      transforms,
+      table,
+      layout,
+      earlier,
+    })
     if (problem !== undefined && shape.problem === undefined)
       return { shape: { ...shape, isReadable: false, problem }, hiding }
     if (layout.tableId !== undefined) this.#names.set(layout.tableId, table)
@@ -63,7 +90,7 @@ export class ColumnGuard {
   }
 }
 
-/** A state that was stored without column filters has the names of its columns in its shape. */
+/** A state that was stored while nothing was hidden has the names of its columns in its shape. */
 function hidingOf({ hiding, shape }: Partial<TableState> = {}): Hiding {
   if (hiding !== undefined || shape === undefined) return hiding ?? noHiding
   return { ...noHiding, columns: namesIn(shape).map((name) => ({ name })) }

@@ -90,7 +90,7 @@ export interface TableState extends Versions {
   readonly isDropped?: boolean | undefined
   /** Set until a record has the columns of this version. An empty table sends none by itself. */
   readonly isUndescribed?: boolean | undefined
-  /** Undefined without column filters. */
+  /** Undefined unless column filters or transforms hide columns. */
   readonly hiding?: Hiding | undefined
   /** Set if another table has the topic that this one's name gives. */
   readonly topic?: string | undefined

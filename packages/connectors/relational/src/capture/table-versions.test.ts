@@ -12,12 +12,13 @@ import { TableVersions } from './table-versions.ts'
 const id = { name: 'id', type: primitiveTypes.int32, optional: false }
 const n = { name: 'n', type: primitiveTypes.int32, optional: true }
 
-async function start(raw: Record<string, string> = {}, stored?: SourcePosition) {
+async function start(raw: Record<string, string> = {}, stored?: SourcePosition, more = {}) {
   const context = {
     config: parseConfig(captureKeys, { 'topic.prefix': 'p', ...raw }).config,
     clock: { now: () => 0 },
     logger: { info() {}, warn() {} },
     offset: async () => stored,
+    ...more,
   } as unknown as CaptureContext
   const versions = new TableVersions(context)
   await versions.load('s.t')
@@ -90,4 +91,20 @@ it('a null in one key leaves the bytes of the others', async () => {
   const bytes = keyBytesOf(table)
   expect(keyBytesOf(table, null)).not.toContain('default')
   expect(keyBytesOf(table)).toBe(bytes)
+})
+
+it('withholds a table whose masked column was renamed while the task did not run', async () => {
+  const raw = { 'field.name.adjustment.mode': 'avro' }
+  const fieldVisibility = (topic: string, field: string) =>
+    topic === 'p.s.t' && field === 'tax_id' ? 'hidden' : undefined
+  const first = await start(raw, undefined, { fieldVisibility })
+  expect(first.adopt(id, n, { ...n, name: 'tax id' }).isWithheld).toBe(false)
+  const stored = first.versions.takeOffsets()[0]?.offset as SourcePosition
+  const isWithheld = async (...names: string[]) => {
+    const { versions, adopt } = await start(raw, stored, { fieldVisibility })
+    versions.onMissingRows = () => true
+    return adopt(id, ...names.map((name) => ({ ...n, name }))).isWithheld
+  }
+  expect(await isWithheld('n', 'other')).toBe(true)
+  expect(await isWithheld('other', 'tax id')).toBe(false)
 })

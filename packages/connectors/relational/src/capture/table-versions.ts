@@ -33,7 +33,14 @@ import { tableVersionHeader } from './table-version.ts'
 
 type Context = Pick<
   CaptureContext,
-  'config' | 'clock' | 'logger' | 'offset' | 'offsets' | 'lastRecords' | 'isOutbox'
+  | 'config'
+  | 'clock'
+  | 'logger'
+  | 'offset'
+  | 'offsets'
+  | 'lastRecords'
+  | 'isOutbox'
+  | 'fieldVisibility'
 >
 type Table = Pick<
   CapturedTable<unknown>,
@@ -92,8 +99,8 @@ export class TableVersions {
   constructor(context: Context, lagMs = 0) {
     this.#lagMs = lagMs
     this.#context = context
-    this.#guard = new ColumnGuard(context.config)
     this.topics = new TableTopics((table) => changeTopic(context.config, table))
+    this.#guard = new ColumnGuard(context, this.topics)
   }
 
   /**
