@@ -71,12 +71,16 @@ export class ColumnFilter {
     )
   }
 
-  /** The exclusions that spell out a column of the table, each with that column in lower case. */
+  /**
+   * The columns of the table that exclusions spell out, alone or as in `shop.users.(ssn|dob)`. Each
+   * is in lower case, and comes with its pattern.
+   */
   spelledOut(table: string): { text: string; column: string }[] {
-    return this.#excluded.flatMap(({ text, qualifiers, rest }) =>
-      qualifiers.join('.') === table.toLowerCase() && plainName.test(rest)
-        ? { text, column: rest.toLowerCase() }
-        : [],
-    )
+    return this.#excluded.flatMap(({ text, qualifiers, rest }) => {
+      if (qualifiers.join('.') !== table.toLowerCase()) return []
+      const names = /^\((?:\?:)?(.*)\)$/.exec(rest)?.[1]?.split('|') ?? [rest]
+      if (!names.every((name) => plainName.test(name))) return []
+      return names.map((name) => ({ text, column: name.toLowerCase() }))
+    })
   }
 }

@@ -111,7 +111,7 @@ it('a column that follows the drop of a hidden one is suspect, however much late
 it('a rename between excluded names needs no decision', () => {
   const review = reviewer()
   for (const columns of ['id ssn', 'id tax', 'id tax note'])
-    expect(review('s.users.(ssn|tax)', columns)).toBeUndefined()
+    expect(review('s.users.ssn,(s.users.tax)', columns)).toBeUndefined()
 })
 
 it.each([
@@ -130,7 +130,10 @@ it.each([
 )
 
 it('an exclusion that spells out a column which its table lacks stops that table', () => {
-  expect(reviewer()('s.users.snn', 'id ssn')).toContain('has no such column')
+  expect(reviewer()('s.users.snn', 'id ssn')).toContain('has no column snn')
+  expect(reviewer()('s.users.(ssn|dbo)', 'id ssn dob')).toContain('has no column dbo')
+  expect(reviewer()('s.users.(ssn|DOB)', 'id ssn dob')).toBeUndefined()
+  expect(reviewer()('s.users.(ssn|pass.*)', 'id ssn')).toBeUndefined()
   expect(reviewer()('(s.users.dob)', 'id ssn')).toBeUndefined()
 })
 

@@ -176,7 +176,7 @@ function misspellingProblem(
     .find(({ column }) => !all.includes(column))
   return (
     wrong && {
-      reason: `${key} has ${wrong.text}, but ${table} has no such column`,
+      reason: `${key} has ${wrong.text}, but ${table} has no column ${wrong.column}`,
       remedy: `Correct the name. For a column that will be added later, put the pattern in parentheses: (${wrong.text})`,
     }
   )

@@ -17,7 +17,7 @@ it.each([
   '.*\\.snn',
   'prod.users.ssn',
   's.user.ssn',
-  's.users.(snn|dbo)',
+  's.user.(ssn|dob)',
   '(users|people)\\.(ssn|dob)',
   '(?i:.*\\.snn)',
   'ssn|dob',
@@ -25,12 +25,15 @@ it.each([
   await expect(unmatched(pattern).check(users)).rejects.toThrow(`has ${pattern}, which matches no`)
 })
 
-it.each(['(.*\\.password)', '(s.later.(ssn|dob))', '(s.a\\).[(]b)', 's.users.snn'])(
-  'does not fail at %s',
-  async (pattern) => {
-    await expect(unmatched(pattern).check(users)).resolves.toBeUndefined()
-  },
-)
+it.each([
+  '(.*\\.password)',
+  '(s.later.(ssn|dob))',
+  '(s.a\\).[(]b)',
+  's.users.snn',
+  's.users.(snn|dbo)',
+])('does not fail at %s', async (pattern) => {
+  await expect(unmatched(pattern).check(users)).resolves.toBeUndefined()
+})
 
 it('accepts the pattern of a column that is gone', async () => {
   const exclusions = unmatched('.*\\.dob')
