@@ -511,6 +511,39 @@ it('tells a source which columns its transforms hide', async () => {
   expect(values).toEqual(['{"hidden":["ssn"]}'])
 })
 
+it('fails a sink whose masked column was renamed while it was not running', async () => {
+  const row = (field: string) =>
+    JSON.stringify({
+      schema: { type: 'struct', name: 'users.Value', fields: [{ field, type: 'string' }] },
+      payload: { [field]: 'secret' },
+    })
+  const path = '/connectors/masking'
+  await cluster.client.admin.createTopic('masking', { partitions: 1 })
+  await produce('masking', row('ssn'))
+  await cluster.put('masking', {
+    'connector.class': 'FileStreamSink',
+    file: pathOf('masking'),
+    topics: 'masking',
+    'value.converter': 'JsonConverter',
+    'value.converter.schemas.enable': 'true',
+    'errors.tolerance': 'all',
+    transforms: 'mask',
+    'transforms.mask.type': 'MaskField$Value',
+    'transforms.mask.fields': 'ssn',
+  })
+  await sinkOffset('masking').toBe(1)
+  await call(`PUT ${path}/stop`)
+  await poll(() => cluster.tasks('masking')).toEqual([])
+  await produce('masking', row('tax_id'))
+  await call(`PUT ${path}/resume`)
+  await poll(() => cluster.tasks('masking')).toMatchObject([
+    { state: 'FAILED', trace: expect.stringContaining('gained tax_id') },
+  ])
+  await call(`PATCH ${path}/config`, { 'transforms.mask.fields': 'ssn,tax_id' })
+  await sinkOffset('masking').toBe(2)
+  expect(await readFile(pathOf('masking'), 'utf8')).not.toContain('secret')
+})
+
 it('refuses to reset a source while its topic would keep deleted rows', async () => {
   const path = '/connectors/copier'
   await cluster.put('copier', { 'connector.class': 'Copier', topic: 'copier' })

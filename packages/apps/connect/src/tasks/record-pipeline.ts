@@ -1,11 +1,17 @@
 /** The converters and transforms between a connector's records and Kafka's. */
 import type { ConsumedRecord, ProducerRecord } from '@naru/client'
-import type { ConnectHeader, ConnectRecord, SinkRecord } from '@naru/connect-api'
+import {
+  ConnectError,
+  type ConnectHeader,
+  type ConnectRecord,
+  type SinkRecord,
+} from '@naru/connect-api'
 import { type Converter, nullData } from '@naru/data'
 import type { RecordPart } from '../config/converter-config.ts'
 import { isInvalidData } from '../plugins/invalid-data.ts'
 import { buildTransforms, type TransformStep } from '../transforms/index.ts'
 import { describeRecord, type ErrorHandler, type Stage } from './error-handler.ts'
+import { isTransient } from './failures.ts'
 import { isStaleHeader } from './schema-headers.ts'
 import type { TaskHost, TaskRun } from './task.ts'
 
@@ -57,6 +63,23 @@ export class RecordPipeline {
   /** Whether the rows are messages, which the application may delete once it has sent them. */
   get isOutbox(): boolean {
     return this.#transforms.some(({ className }) => className.endsWith('EventRouter'))
+  }
+
+  get hidesFields(): boolean {
+    return this.#transforms.some(({ hiding }) => hiding !== undefined)
+  }
+
+  /**
+   * Shows the transforms a record that an earlier run has passed, so that they notice if the next
+   * one has another name for a hidden field (renamed-fields.ts). It may have been skipped as invalid.
+   */
+  async recall(record: ConsumedRecord): Promise<void> {
+    try {
+      await this.#decode(record, skippingInvalid)
+    } catch (error) {
+      if (isTransient(error) || !(error instanceof ConnectError || isInvalidData(error)))
+        throw error
+    }
   }
 
   /** Omits the records that a transform drops, and the invalid ones that are tolerated. */
@@ -160,7 +183,10 @@ export class RecordPipeline {
     return { topic, partition, key, value, headers, timestamp }
   }
 
-  readonly #decode = async (record: ConsumedRecord): Promise<SinkRecord | null> => {
+  readonly #decode = async (
+    record: ConsumedRecord,
+    errors = this.#errors,
+  ): Promise<SinkRecord | null> => {
     const { topic, partition, offset } = record
     let key = this.#enter('key').deserialize(topic, record.key, record.headers)
     if (key instanceof Promise) key = await key
@@ -185,7 +211,7 @@ export class RecordPipeline {
       headers,
       timestamp,
     }
-    const result = this.#transform(original)
+    const result = this.#transform(original, errors)
     if (result === null) return null
     // The position belongs to the worker, whatever a transform returns (KIP-793).
     return result === original ? original : { ...result, originalTopic: topic, partition, offset }
@@ -196,13 +222,13 @@ export class RecordPipeline {
     return this.#stages[part].converter
   }
 
-  #transform(original: ConnectRecord): ConnectRecord | null {
+  #transform(original: ConnectRecord, errors = this.#errors): ConnectRecord | null {
     let record: ConnectRecord | null = original
     for (const step of this.#transforms) {
       this.#stage = step
       record = step.apply(record)
       if (record !== null) continue
-      this.#errors.filter(step.alias)
+      errors.filter(step.alias)
       break
     }
     return record

@@ -32,6 +32,7 @@ import type { SinkPlan } from '../config/planner.ts'
 import { BacklogWaits } from './backlog-waits.ts'
 import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
+import { lastPassedRows } from './passed-records.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
 import { gapError, isLoss, requiresAllRecords, startPositionOf } from './sink-gaps.ts'
@@ -242,9 +243,12 @@ class SinkRunner {
     const added = new Set(partitions.map(formatPartition))
     for (const entry of committed)
       if (added.has(formatPartition(entry))) this.#epochs.set(formatPartition(entry), entry)
-    this.#tables.open(partitions.flatMap((it) => this.#consumed.get(formatPartition(it)) ?? []))
+    const opened = partitions.flatMap((it) => this.#consumed.get(formatPartition(it)) ?? [])
+    this.#tables.open(opened)
     const positions = { assigned: partitions, supplied, committed }
     await this.#commitOffsets(await checkPositions(this.#guard, spec.connector, positions))
+    if (!this.#pipeline.hidesFields) return
+    for (const row of await lastPassedRows(this.#run, opened)) await this.#pipeline.recall(row)
   }
 
   /** Unlike other calls, this one also reaches a task that has failed. */
