@@ -119,6 +119,19 @@ describe.each([
     const apply = chainOf({ type: 'MaskField$Key', fields: 'ssn' })
     expectClosed(() => apply({ key: typed({ Ssn: secret }) }), 'Ssn')
   })
+
+  it.each([
+    [
+      { type: 'MaskField$Key', fields: 'ssn' },
+      { id: 'a', ssn: '' },
+    ],
+    [{ type: 'ReplaceField$Key', exclude: 'ssn' }, { id: 'a' }],
+  ])('%j applies to the keys in the headers of a key change', (step, expected) => {
+    const key = typed({ id: 'a', ssn: secret })
+    const headers = ['__debezium.oldkey', '__debezium.newkey'].map((it) => ({ key: it, ...key }))
+    const result = chainOf(step)({ key, headers })
+    expect(result?.headers?.map(({ value }) => value)).toEqual([expected, expected])
+  })
 })
 
 it('fails for a header in another case', () => {

@@ -3,10 +3,16 @@
  * `errors.tolerance=all` would copy the original record to the dead-letter topic, or skip every
  * record. They name fields, and never quote values.
  */
-import { ConnectError } from '@naru/connect-api'
+import { type ConfigKeys, ConnectError, type ConnectHeader } from '@naru/connect-api'
 import { type DataSchema, isStruct, type Value } from '@naru/data'
 import { getOwn, HiddenFields, memoize } from '@naru/data/internal'
-import type { DataTransform, PluginContext } from './plugin.ts'
+import {
+  type DataTransform,
+  type Plugin,
+  type PluginContext,
+  type Transform,
+  variants,
+} from './plugin.ts'
 import { renameCheck } from './renamed-fields.ts'
 import { fieldsAt, type Path } from './structs.ts'
 
@@ -38,6 +44,33 @@ export function exposure(subject: string, path: Path, field: Path, topic: string
       hint: `Name the field exactly. A nested one needs field.syntax.version=V2 where the class has it, or an earlier Flatten, ExtractNewRecordState or ExtractNewDocumentState. If it may stay visible, add ${found} to naru.visible.fields`,
     },
   )
+}
+
+/** Links the two events of a change of the key. */
+const isKeyCopy = ({ key, value }: ConnectHeader): boolean =>
+  (key === '__debezium.oldkey' || key === '__debezium.newkey') && isStruct(value)
+
+/** Like `dataVariants`, but `$Key` also changes the copies of keys in a change event's headers. */
+export function hidingVariants<const Keys extends ConfigKeys>(
+  name: string,
+  keys: Keys,
+  create: Plugin<DataTransform, Keys>['create'],
+): Plugin<Transform>[] {
+  return variants(name, keys, (config, context, part) => {
+    const hide = create(config, context)
+    if (part === 'value') return (record) => ({ ...record, value: hide(record.value, record) })
+    return (record) => {
+      const key = hide(record.key, record)
+      if (!record.headers?.some(isKeyCopy)) return { ...record, key }
+      const headers = record.headers.map((header) => {
+        if (!isKeyCopy(header)) return header
+        // A sink's header converter may infer a map.
+        const schema = header.schema?.type === 'struct' ? header.schema : null
+        return { key: header.key, ...hide({ schema, value: header.value }, record) }
+      })
+      return { ...record, key, headers }
+    }
+  })
 }
 
 /** Runs `hide` only on data in which it misses none of the rule's fields. */

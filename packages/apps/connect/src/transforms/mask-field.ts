@@ -2,14 +2,13 @@ import { DataError } from '@naru/connect-api'
 import { type DataSchema, Decimal, hasType, type Value } from '@naru/data'
 import { timeCounts } from '@naru/data/internal'
 import { castValue, isCastTarget } from './cast.ts'
-import { failingClosed, visibleKey } from './hiding.ts'
+import { failingClosed, hidingVariants, visibleKey } from './hiding.ts'
 import { parsePath, syntaxKey } from './paths.ts'
-import { dataVariants } from './plugin.ts'
 import { editFields, type FieldEdit, nullDefaultKey, perSchema } from './structs.ts'
 
 type Type = DataSchema['type']
 
-export const maskField = dataVariants(
+export const maskField = hidingVariants(
   'MaskField',
   {
     fields: { type: 'list', documentation: 'The fields to mask.' },

@@ -2,7 +2,7 @@
 import { type ConnectRecord, DataError } from '@naru/connect-api'
 import { type DataSchema, type Field, isStruct, optional, Temporal, type Value } from '@naru/data'
 import { memoize, setOwn } from '@naru/data/internal'
-import { exposure, failingClosed, visibleKey } from './hiding.ts'
+import { exposure, failingClosed, hidingVariants, visibleKey } from './hiding.ts'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError, transformation } from './plugin.ts'
 import {
@@ -68,7 +68,7 @@ export const valueToKey = transformation(
   },
 )
 
-export const replaceField = dataVariants(
+export const replaceField = hidingVariants(
   'ReplaceField',
   {
     exclude: {
