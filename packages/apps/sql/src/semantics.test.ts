@@ -172,7 +172,7 @@ describe('the key of a result', () => {
   it('fails if its format would write NULL like a value', async () => {
     const engine = await engineWith('standard')
     engine.setFailurePolicy('skip')
-    expect(await engine.run(counts('DELIMITED', 'g'), inputs)).toHaveLength(1)
+    expect(await engine.run(counts('KAFKA', "TO_BYTES(g, 'utf8')"), inputs)).toHaveLength(1)
     expect(engine.log).toMatchObject([{ message: expect.stringContaining('cannot hold its NULL') }])
   })
 

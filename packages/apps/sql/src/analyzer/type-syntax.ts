@@ -57,8 +57,10 @@ function namedType(written: string, parameters: readonly number[], custom: Custo
   const isMillis = /^TIME(STAMP)?$/.test(name) && parameters.join() === '3'
   if (parameters.length === 0 || isMillis) return type
   if (/^TIME(STAMP)?$/.test(name)) {
+    const hint =
+      'To keep more digits, declare a STRING for ISO 8601 text or a Protobuf time, and a BIGINT for a count of microseconds.'
     const message = `The precision of ${written} must be 3, got ${parameters.join(', ')}`
-    throw new SqlError('INVALID_TYPE', message, { hint: 'Times are kept in milliseconds.' })
+    throw new SqlError('INVALID_TYPE', message, { hint })
   }
   const hint = type.kind === 'STRING' ? 'Strings have no maximum length. Omit it.' : undefined
   throw new SqlError('INVALID_TYPE', `${written} takes no parameters`, { hint })

@@ -6,10 +6,10 @@ import {
   BIGINT,
   checkTypeSize,
   type Field,
-  formatName,
   formatType,
   INTEGER,
   type SqlType,
+  sqlNotation,
 } from '../types/sql-type.ts'
 
 export interface Column extends Field {
@@ -25,8 +25,6 @@ export interface Column extends Field {
   readonly schemaId?: number | undefined
   /** Whether that schema gives it a value in the records that lack it. */
   readonly hasDefault?: boolean | undefined
-  /** Whether a time in a finer unit is cut to milliseconds, instead of failing its record. */
-  readonly isTruncated?: boolean | undefined
 }
 
 /** Describes the expression of a computed column, which is compiled from `Source.statement`. */
@@ -52,6 +50,11 @@ export interface Format {
   readonly schemaName?: string | undefined
   /** How Protobuf tells NULL from a default value. If set, a bare Avro key can be null. */
   readonly nullable?: 'OPTIONAL' | 'WRAPPER' | undefined
+  /**
+   * Whether NULL differs from an empty value, a default and a tombstone, and fails a record where
+   * the format cannot tell them apart. Not set with ksqlDB's semantics, nor before state version 6.
+   */
+  readonly keepsNulls?: true | undefined
 }
 
 /** The window that is part of each key. Sessions have no size. */
@@ -151,7 +154,7 @@ export const isSystemColumn = (name: string) => systemColumns.some((column) => c
 export const isWindowBound = (name: string) => name === 'WINDOWSTART' || name === 'WINDOWEND'
 
 /** A column list, as in `CREATE STREAM`. */
-export function formatColumns(columns: readonly Column[], nameOf = formatName): string {
+export function formatColumns(columns: readonly Column[], notation = sqlNotation): string {
   const constraintOf = ({ role, header }: Column) => {
     if (role !== 'header') return role === 'key' ? ' KEY' : ''
     return header === undefined ? ' HEADERS' : ` HEADER('${header}')`
@@ -159,7 +162,9 @@ export function formatColumns(columns: readonly Column[], nameOf = formatName): 
   const definitionOf = (column: Column) => {
     if (column.role === 'proctime') return 'AS PROCTIME()'
     if (column.computation) return `AS ${column.computation.text}`
-    return formatType(column.type, nameOf) + constraintOf(column)
+    return formatType(column.type, notation) + constraintOf(column)
   }
-  return columns.map((column) => `${nameOf(column.name)} ${definitionOf(column)}`).join(', ')
+  return columns
+    .map((column) => `${notation.nameOf(column.name)} ${definitionOf(column)}`)
+    .join(', ')
 }

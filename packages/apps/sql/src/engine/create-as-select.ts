@@ -24,7 +24,13 @@ import { withReplayRetention } from './replay-retention.ts'
 import * as rules from './source-rules.ts'
 import { checkEmptySink, checkWholeTables } from './start-checks.ts'
 import { planUpgrade } from './upgrade.ts'
-import { formatOf, sinkProperties, WithClause, withWrapping } from './with-clause.ts'
+import {
+  formatOf,
+  sinkProperties,
+  WithClause,
+  withExactNulls,
+  withWrapping,
+} from './with-clause.ts'
 
 type Statement = StatementOf<'createAsSelect'>
 
@@ -193,7 +199,7 @@ function sinkOf(
   const valueFormat = formatOf(clause, 'VALUE', properties, first.valueFormat)
   const timestamp = rules.timestampOf(clause, columns)
   const prefix = properties['ksql.output.topic.name.prefix'] ?? ''
-  return {
+  const sink: Source = {
     name,
     kind,
     columns,
@@ -210,4 +216,5 @@ function sinkOf(
     derivedFrom: sources.map((source) => source.name),
     statement: text,
   }
+  return withExactNulls(sink, existing, properties)
 }

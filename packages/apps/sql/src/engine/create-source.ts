@@ -46,7 +46,14 @@ import type { Environment, StatementPlan } from './plan.ts'
 import { inferColumns, schemasToRegister, withSchemaIds, withTimeUnit } from './registry-schemas.ts'
 import * as rules from './source-rules.ts'
 import { checkWholeTables } from './start-checks.ts'
-import { formatOf, sourceProperties, WithClause, windowOf, withWrapping } from './with-clause.ts'
+import {
+  formatOf,
+  sourceProperties,
+  WithClause,
+  windowOf,
+  withExactNulls,
+  withWrapping,
+} from './with-clause.ts'
 
 const headersType = arrayOf(
   structOf([
@@ -119,7 +126,7 @@ export async function planCreateSource(
   checkKey(definition, at)
   rules.checkFormats(definition)
   const source = await withTimeUnit(
-    await withSchemaIds(definition, existing, environment),
+    await withSchemaIds(withExactNulls(definition, existing, properties), existing, environment),
     statement.columns.every((column) => column.name !== statement.watermark?.name),
     environment,
   )

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { TestEngine } from '../testing/test-engine.ts'
 
 const sources = `
-  CREATE STREAM orders (k STRING KEY, v INT) WITH (KAFKA_TOPIC='orders');
+  CREATE STREAM orders (k STRING KEY, v DOUBLE) WITH (KAFKA_TOPIC='orders');
   CREATE STREAM returns (k STRING KEY, v INT) WITH (KAFKA_TOPIC='returns');
   CREATE TABLE users (k STRING PRIMARY KEY, name STRING) WITH (KAFKA_TOPIC='users');
   CREATE TABLE totals AS SELECT k, SUM(v) AS n FROM orders GROUP BY k;`

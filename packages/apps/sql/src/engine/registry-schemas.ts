@@ -135,8 +135,8 @@ export async function withTimeUnit(
     const message = `The timestamp column ${formatName(time.name)} must be in milliseconds, got ${unit}`
     throw new SqlError('INVALID_TIMESTAMP_COLUMN', message, { hint: 'Declare it as a TIMESTAMP.' })
   }
-  const truncated = { ...time, type: TIMESTAMP, isTruncated: true }
-  return { ...source, columns: source.columns.map((it) => (it === time ? truncated : it)) }
+  const timestamp = { ...time, type: TIMESTAMP }
+  return { ...source, columns: source.columns.map((it) => (it === time ? timestamp : it)) }
 }
 
 /** @param isWritten Whether a query writes the topic. If not, existing subjects are kept. */

@@ -1,11 +1,12 @@
 import { checkUnique } from '../analyzer/type-syntax.ts'
 import type { Properties } from '../catalog/catalog.ts'
-import type { Format, FormatName, KeyWindow } from '../catalog/source.ts'
+import type { Format, FormatName, KeyWindow, Source } from '../catalog/source.ts'
 import { didYouMean, type Span, SqlError } from '../errors.ts'
 import { formats, usesRegistry } from '../formats/capabilities.ts'
 import type { Property } from '../parser/ast.ts'
 import { formatExpression } from '../parser/expressions.ts'
 import { durationMs } from '../parser/literals.ts'
+import { semanticsOf } from '../semantics.ts'
 
 const perSide = [
   'FORMAT',
@@ -145,6 +146,30 @@ export function formatOf(
     nullable: clause.oneOf(nullable, ['OPTIONAL', 'WRAPPER']) ?? base?.nullable,
     wrapsSingles: side === 'VALUE' ? explicitWrapping(clause, name) : undefined,
   }
+}
+
+/**
+ * Makes the formats of a new source keep NULL. A replacement must read the records of `existing`.
+ *
+ * Without a registry, `optional` fields are safe only if a query writes the topic. Other producers
+ * omit a zero, which would then be read as NULL.
+ */
+export function withExactNulls(
+  source: Source,
+  existing: Source | undefined,
+  properties: Properties,
+): Source {
+  const complete = (side: 'keyFormat' | 'valueFormat'): Format => {
+    const [format, before] = [source[side], existing?.[side]]
+    if (before ? !before.keepsNulls : semanticsOf(properties) === 'ksqldb') return format
+    const isOptional =
+      format.name === 'PROTOBUF'
+        ? format.schemaId === undefined
+        : format.name === 'PROTOBUF_NOSR' && source.derivedFrom.length > 0
+    const byDefault = before ? before.nullable : isOptional ? 'OPTIONAL' : undefined
+    return { ...format, nullable: format.nullable ?? byDefault, keepsNulls: true }
+  }
+  return { ...source, keyFormat: complete('keyFormat'), valueFormat: complete('valueFormat') }
 }
 
 function delimiterOf(clause: WithClause, property: string): string | undefined {

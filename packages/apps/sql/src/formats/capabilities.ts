@@ -8,7 +8,7 @@ import * as types from '../types/sql-type.ts'
 
 /** The columns of a key or a value, and their format. */
 export interface Payload {
-  readonly columns: readonly (types.Field & Pick<Column, 'schemaId' | 'isTruncated'>)[]
+  readonly columns: readonly (types.Field & Pick<Column, 'schemaId'>)[]
   readonly format: Format
   readonly isKey: boolean
   /** The names of the columns that are read as NULL, whatever the record has for them. */
@@ -86,9 +86,12 @@ export function checkPayload({ columns, format, isKey }: Payload): void {
 }
 
 /** False if the format cannot distinguish a NULL key column from a value such as 0 or ''. */
-export function holdsNullKey({ name, nullable }: Format, { kind }: types.SqlType): boolean {
+export function holdsNullKey(
+  { name, nullable, keepsNulls }: Format,
+  { kind }: types.SqlType,
+): boolean {
   if (name === 'KAFKA') return kind !== 'BYTES'
-  if (name === 'DELIMITED') return kind !== 'BYTES' && kind !== 'STRING'
+  if (name === 'DELIMITED') return keepsNulls ?? (kind !== 'BYTES' && kind !== 'STRING')
   return !name.startsWith('PROTOBUF') || nullable !== undefined
 }
 
@@ -105,6 +108,7 @@ export function hashesAlike(a: KeyEncoding, b: KeyEncoding): boolean {
       format.name,
       format.delimiter,
       format.nullable,
+      /^(DELIMITED|PROTOBUF)/.test(format.name) && format.keepsNulls,
       format.name === 'JSON' && payloadType({ columns, format, isKey: true }),
     ])
   return signatureOf(a) === signatureOf(b)

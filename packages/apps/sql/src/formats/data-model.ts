@@ -1,6 +1,8 @@
 /** Between SQL types and the data model of `@naru/data`, which maps to the registry formats. */
 import { type DataSchema, fromEpochDays, fromMillisOfDay, Temporal, type Value } from '@naru/data'
 import { setOwn } from '@naru/data/internal'
+import type { Format } from '../catalog/source.ts'
+import { EvaluationError } from '../errors.ts'
 import * as types from '../types/sql-type.ts'
 import type { Row, SqlMap, SqlValue } from '../types/value.ts'
 
@@ -69,30 +71,61 @@ export function toDataSchema(type: SqlType, name: string | undefined): DataSchem
   }
 }
 
-export type Writer = (value: SqlValue) => Value
+/** Undefined stands for a column that `INSERT INTO ... VALUES` omits. */
+export type Writer = (value: SqlValue | undefined) => Value
 
 /**
  * Converts values for `target`. Its fields get their defaults if `type` lacks them, or if they are
- * required and NULL.
+ * required and omitted. Unless the format `keepsNulls`, NULL counts as omitted.
+ * @param subject Names the value in errors.
  */
-export function writerOf(type: SqlType, target: DataSchema): Writer {
-  const write = presentWriterOf(type, target)
-  return (value) => (value === null ? null : write(value as never))
+export function writerOf(
+  type: SqlType,
+  target: DataSchema,
+  format: Format,
+  subject = 'the record',
+): Writer {
+  const write = presentWriterOf(type, target, format, subject)
+  const ifOmitted = target.optional ? null : (target.default ?? null)
+  return (value) => {
+    if (value !== null && value !== undefined) return write(value as never)
+    if (value === undefined || target.optional || !format.keepsNulls) return ifOmitted
+    throw new EvaluationError(
+      `The ${format.name} schema cannot hold NULL in ${subject}. ${remedyOf(format)}`,
+    )
+  }
 }
 
-function presentWriterOf(type: SqlType, target: DataSchema): (value: never) => Value {
+const remedyOf = ({ name, nullable }: Format) =>
+  name === 'PROTOBUF_NOSR' && nullable === undefined
+    ? "Replace it with COALESCE, or declare the source with VALUE_PROTOBUF_NULLABLE_REPRESENTATION = 'OPTIONAL'."
+    : 'Replace it with COALESCE, or write to a topic with another schema or format.'
+
+/** Every format has the keys of a map as text, in which NULL would be the word `null`. */
+export function requireMapKey(key: SqlValue): string {
+  if (key !== null) return key as string
+  throw new EvaluationError('The key of a map in a record must not be NULL')
+}
+
+function presentWriterOf(
+  type: SqlType,
+  target: DataSchema,
+  format: Format,
+  subject: string,
+): (value: never) => Value {
   if (type.kind === 'DATE') return fromEpochDays
   if (type.kind === 'TIME') return fromMillisOfDay
   if (type.kind === 'TIMESTAMP')
     return (millis: number) => Temporal.Instant.fromEpochMilliseconds(millis)
   if (type.kind === 'ARRAY' && target.type === 'array') {
-    const item = writerOf(type.item, target.items)
+    const item = writerOf(type.item, target.items, format, `an element of ${subject}`)
     return (items: Row) => items.map(item)
   }
   if (type.kind === 'MAP' && target.type === 'map') {
-    const item = writerOf(type.value, target.values)
+    const item = writerOf(type.value, target.values, format, `a value of ${subject}`)
     if (target.keys.type === 'string') {
-      return (map: SqlMap) => Object.fromEntries([...map].map(([key, value]) => [key, item(value)]))
+      return (map: SqlMap) =>
+        Object.fromEntries([...map].map(([key, value]) => [requireMapKey(key), item(value)]))
     }
     const keyOf = readerOf(toSqlType(target.keys, String))
     return (map: SqlMap) =>
@@ -104,13 +137,11 @@ function presentWriterOf(type: SqlType, target: DataSchema): (value: never) => V
     const index = indexOf(name) < 0 ? indexOf(name.toUpperCase()) : indexOf(name)
     const field = type.fields[index]
     if (field === undefined) return []
-    const write = writerOf(field.type, schema)
-    const ifNull = schema.optional ? null : (schema.default ?? null)
-    return { name, index, write: (value: SqlValue) => write(value) ?? ifNull }
+    return { name, index, write: writerOf(field.type, schema, format, field.name) }
   })
   return (struct: Row) => {
     const result: Record<string, Value> = {}
-    for (const { name, index, write } of members) setOwn(result, name, write(struct[index] ?? null))
+    for (const { name, index, write } of members) setOwn(result, name, write(struct[index]))
     return result
   }
 }

@@ -1,21 +1,33 @@
-/** One record of RFC 4180. An empty field is NULL. */
+/**
+ * One record of RFC 4180. An empty field is NULL. If the format `keepsNulls`, `""` is an empty STRING
+ * or BYTES, as in PostgreSQL's CSV.
+ */
 import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import type { Serde } from '@naru/client'
+import type { Format } from '../catalog/source.ts'
 import { EvaluationError } from '../errors.ts'
 import { type Field, isTemporal } from '../types/sql-type.ts'
 import { formatValue } from '../types/text.ts'
 import type { Row } from '../types/value.ts'
 import { readerOf } from './reader.ts'
 
-export function delimitedSerde(columns: readonly Field[], delimiter = ','): Serde<Row> {
-  const readers = columns.map(({ name, type }) => readerOf(type, name))
+export function delimitedSerde(
+  columns: readonly Field[],
+  { delimiter = ',', keepsNulls }: Format,
+): Serde<Row> {
+  const readers = columns.map(({ name, type }) => {
+    const read = readerOf(type, name)
+    const canBeEmpty = keepsNulls && (type.kind === 'STRING' || type.kind === 'BYTES')
+    return canBeEmpty ? read : (field: unknown) => read(field || null)
+  })
   return {
     serialize(row) {
       const fields = columns.map(({ type }, index) => {
         const value = row[index] ?? null
         if (value === null) return ''
         const text = isTemporal(type) ? String(value) : formatValue(value, type)
-        return needsQuotes(text, delimiter, index) ? `"${text.replaceAll('"', '""')}"` : text
+        const isQuoted = (keepsNulls && text === '') || needsQuotes(text, delimiter, index)
+        return isQuoted ? `"${text.replaceAll('"', '""')}"` : text
       })
       return encodeUtf8(fields.join(delimiter))
     },
@@ -26,7 +38,7 @@ export function delimitedSerde(columns: readonly Field[], delimiter = ','): Serd
           `Expected ${columns.length} delimited fields, got ${fields.length}`,
         )
       }
-      return readers.map((read, index) => read(fields[index] || null))
+      return readers.map((read, index) => read(fields[index]))
     },
   }
 }
@@ -39,9 +51,10 @@ function needsQuotes(text: string, delimiter: string, index: number): boolean {
   return first <= '#' || last <= ' ' || text.includes(delimiter) || /["\r\n]/.test(text)
 }
 
-function split(line: string, delimiter: string): string[] {
-  if (!line.includes('"')) return line.split(delimiter)
-  const fields: string[] = []
+/** An empty field without quotes is null. */
+function split(line: string, delimiter: string): (string | null)[] {
+  if (!line.includes('"')) return line.split(delimiter).map((field) => field || null)
+  const fields: (string | null)[] = []
   for (let start = 0; start <= line.length;) {
     const isQuoted = line[start] === '"'
     const close = isQuoted ? closingQuote(line, start) : start
@@ -51,7 +64,9 @@ function split(line: string, delimiter: string): string[] {
       throw new EvaluationError(`Expected a delimiter after the quote at position ${close}`)
     }
     fields.push(
-      isQuoted ? line.slice(start + 1, close).replaceAll('""', '"') : line.slice(start, end),
+      isQuoted
+        ? line.slice(start + 1, close).replaceAll('""', '"')
+        : line.slice(start, end) || null,
     )
     start = end + 1
   }

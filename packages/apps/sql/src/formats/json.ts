@@ -4,6 +4,7 @@ import { parseJson } from '@naru/data'
 import type { SqlType } from '../types/sql-type.ts'
 import { formatDouble } from '../types/text.ts'
 import type { Decimal, Row, SqlMap, SqlValue } from '../types/value.ts'
+import { requireMapKey } from './data-model.ts'
 import { readerOf } from './reader.ts'
 
 type Writer = (value: SqlValue) => string
@@ -44,7 +45,7 @@ function presentWriterOf(type: SqlType): (value: never) => string {
     case 'MAP': {
       const item = writerOf(type.value)
       return (map: SqlMap) =>
-        `{${[...map].map(([k, v]) => `${JSON.stringify(String(k))}:${item(v)}`)}}`
+        `{${[...map].map(([k, v]) => `${JSON.stringify(requireMapKey(k))}:${item(v)}`)}}`
     }
     case 'STRUCT': {
       const labels = type.fields.map(({ name }, i) => `${i > 0 ? ',' : ''}${JSON.stringify(name)}:`)

@@ -43,7 +43,18 @@ const serdes: Readonly<Record<string, Serde<unknown>>> = {
   BYTES: { serialize: (value: Buffer) => value, deserialize: (data) => data },
 }
 
-export const kafkaSerde = ({ kind }: SqlType) => serdes[kind] as Serde<SqlValue>
+export function kafkaSerde({ kind }: SqlType): Serde<SqlValue> {
+  const { serialize, deserialize } = serdes[kind] as Serde<SqlValue>
+  return {
+    serialize(value, context) {
+      if (value !== null) return serialize(value, context)
+      throw new EvaluationError(
+        'The format KAFKA cannot tell NULL from a tombstone. Use COALESCE or another format. To insert a tombstone, omit the value column.',
+      )
+    },
+    deserialize,
+  }
+}
 
 /**
  * Kafka's serializers write NULL as a missing key, which the compacted topic of a table rejects.

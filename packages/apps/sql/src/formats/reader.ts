@@ -98,7 +98,7 @@ const scalars: Readonly<Record<PrimitiveKind, Attempt>> = {
   STRING: readString,
   BYTES: (value) => {
     if (typeof value !== 'string') return Buffer.isBuffer(value) ? value : undefined
-    return /^[\w+/\r\n-]*={0,2}$/.test(value) ? Buffer.from(value, 'base64') : undefined
+    return text.parseBase64(value)
   },
   DATE: temporal(text.parseDate, -1e8, 1e8),
   TIME: temporal(text.parseTime, 0, millisPerDay - 1),

@@ -180,7 +180,8 @@ const decimal = (precision: number, scale: number) => ({
 
 it.each<[declared: unknown, written: unknown, value: unknown, read: string]>([
   [millis, micros, 1_000_000n, '1970-01-01T00:00:01.000'],
-  [millis, micros, 1_000_001n, 'fails'],
+  [millis, micros, 1_000_001n, '1970-01-01T00:00:01.000'],
+  [debezium('Timestamp'), debezium('MicroTimestamp'), 5001n, 'fails'],
   [micros, millis, 1000n, '1000000'],
   [millis, { type: 'int', logicalType: 'date' }, 1, '1970-01-02T00:00:00.000'],
   [{ type: 'int', logicalType: 'date' }, millis, 1000n, 'fails'],

@@ -14,7 +14,7 @@
  * For example, the column `CREATED` is declared from version 1, where `created` is a timestamp in
  * milliseconds. Version 2 renames the field to `created_at`, with the old name as an alias, and
  * counts microseconds. Its value `{ created_at: 5000 }` becomes `{ CREATED: 5 }`. The value 5001
- * fails, because it is no whole number of milliseconds, unless the column `isTruncated`.
+ * is cut to the precision of a TIMESTAMP(3). It fails in a BIGINT, which declares none.
  */
 import { isUtf8 } from 'node:buffer'
 import type { DataSchema, Field, StructSchema, Value } from '@naru/data'
@@ -45,8 +45,6 @@ export interface Lineage {
   readonly declared: DataSchema | undefined
   /** The part's schema in each registered version, oldest first. */
   readonly versions: readonly DataSchema[]
-  /** Whether a time in a finer unit is rounded down, instead of failing its record. */
-  readonly isTruncated?: boolean | undefined
 }
 
 const apply = (convert: Convert | undefined, value: unknown) =>
@@ -127,7 +125,7 @@ export class Resolver {
    * not needed, because a lookup by the column's name gives the same result.
    */
   #column(
-    { name, type, isTruncated }: types.Field & Pick<Lineage, 'isTruncated'>,
+    { name, type }: types.Field,
     writer: StructSchema,
     declared: DataSchema | undefined,
     versions: readonly StructSchema[],
@@ -146,7 +144,7 @@ export class Resolver {
       const tracedSchemas = versions.flatMap((version) => traced?.get(version)?.schema ?? [])
       const isKnown = origin === declared || named === undefined
       const lineage = { writer: schema, declared: isKnown ? own?.schema : undefined }
-      return this.value(type, { ...lineage, versions: tracedSchemas, isTruncated }, name)
+      return this.value(type, { ...lineage, versions: tracedSchemas }, name)
     }
     if (field !== undefined) {
       const convert = convertFrom(field)
@@ -230,14 +228,12 @@ const failing = (type: types.SqlType, subject: string, found: string) => () =>
   mismatch(type, subject, found)
 
 function scalarOf(type: types.SqlType, lineage: Lineage, subject: string): Convert | undefined {
-  const { writer, declared, isTruncated } = lineage
+  const { writer, declared } = lineage
   const [from, to] = [timeUnitOf(writer), unitOf(type, declared)]
   if (from && to && (from !== to || !(types.isTemporal(type) || isNumeric(writer)))) {
     const counts = timeCounts[writer.type as 'date'] as (typeof timeCounts)['date'] | undefined
-    // SQL times have milliseconds. A column that was declared from a finer unit is expected to drop
-    // the extra digits, so its count is rounded down to a multiple of `step`.
-    const isDeclared = type.kind !== 'DATE' && declared && timeUnitOf(declared) === from
-    const step = ((isTruncated || isDeclared) && convertTime(1n, to, from)) || 1n
+    // A count is rounded down to the precision of its column's type, a multiple of `step`.
+    const step = (types.hasTimePrecision(type) && convertTime(1n, to, from)) || 1n
     return (value: number | bigint) => {
       const exact = BigInt(counts?.toCount(value) ?? value)
       const count = exact - (((exact % step) + step) % step)

@@ -1,6 +1,6 @@
 /**
- * Converts between rows and the keys and values of a topic. A bare NULL value is the same as a
- * tombstone.
+ * Converts between rows and the keys and values of a topic. Unless its format `keepsNulls`, a bare
+ * NULL value is the same as a tombstone.
  */
 import type { Serde } from '@naru/client'
 import type { SchemaRegistryClient } from '@naru/serdes'
@@ -35,8 +35,8 @@ function ignoring(result: Row | null): Serde<Row> {
 }
 
 /**
- * Deserializes a bare NULL value to null, so pass values through `nullIfBare` before serializing
- * them. A NULL key has bytes of its own, if `holdsNullKey`.
+ * Pass values through `nullIfBare` before serializing them.
+ * A NULL key has bytes of its own, if `holdsNullKey`.
  */
 export function rowSerde(
   payload: Payload,
@@ -45,10 +45,11 @@ export function rowSerde(
 ): Serde<Row> {
   const { columns, format } = payload
   if (columns.length === 0) return ignoring(payload.isKey ? null : [])
-  if (format.name === 'DELIMITED') return delimitedSerde(readColumns(payload), format.delimiter)
+  if (format.name === 'DELIMITED') return delimitedSerde(readColumns(payload), format)
   const serde = valueSerde(payload, topic, registry)
   if (!isUnwrapped(payload)) return serde as Serde<Row>
-  const wrap = (value: SqlValue) => (value === null && !payload.isKey ? null : [value]) as Row
+  const hasNull = payload.isKey || format.keepsNulls
+  const wrap = (value: SqlValue) => (value === null && !hasNull ? null : [value]) as Row
   return {
     serialize: (row, context) => serde.serialize(row[0] ?? null, context),
     deserialize: (data, context) => mapResult(serde.deserialize(data, context), wrap),
@@ -63,11 +64,12 @@ function valueSerde(payload: Payload, topic: string, registry: SchemaRegistryCli
   return (payload.isKey ? kafkaKeySerde : kafkaSerde)(readType(payload))
 }
 
-/** A single NULL that is not wrapped in a record has no bytes. */
+/** Returns null for a row that has no bytes: a single NULL that is not wrapped in a record. */
 export function nullIfBare(payload: Payload): (row: Row | null) => Row | null {
+  if (payload.format.keepsNulls && !payload.isKey) return (row) => row
   if (payload.columns.length === 0) return () => null
   const isBare = isUnwrapped(payload) && (payload.isKey || payload.format.name !== 'DELIMITED')
-  return isBare ? (row) => (row?.[0] === null ? null : row) : (row) => row
+  return isBare ? (row) => ((row?.[0] ?? null) === null ? null : row) : (row) => row
 }
 
 export function withWindow(serde: Serde<Row>, window: KeyWindow | undefined): Serde<Key> {
@@ -117,7 +119,10 @@ function bounded(serde: Serde<Row>): Serde<Row> {
   }
 }
 
-/** The bytes of a record of a source without windows. Columns that `values` lacks are NULL. */
+/**
+ * The bytes of a record of a source without windows. A column that `values` lacks is NULL, or gets
+ * the default of a required field. A value in the format KAFKA becomes a tombstone.
+ */
 export async function serializeRow(
   source: Source,
   values: ReadonlyMap<string, SqlValue>,
@@ -125,7 +130,9 @@ export async function serializeRow(
 ): Promise<{ key: Buffer | null; value: Buffer | null }> {
   const serialize = async (payload: Payload) => {
     const { topic } = source
-    const row = nullIfBare(payload)(payload.columns.map(({ name }) => values.get(name) ?? null))
+    const given = payload.columns.map(({ name }) => values.get(name)) as Row
+    if (payload.format.name === 'KAFKA' && given[0] === undefined) return null
+    const row = nullIfBare(payload)(given)
     return row && rowSerde(payload, topic, registry).serialize(row, { topic, isKey: payload.isKey })
   }
   const [key, value] = payloadsOf(source)

@@ -8,7 +8,7 @@ import {
 } from '@naru/data'
 import type { SchemaRegistryClient } from '@naru/serdes'
 import { EvaluationError } from '../errors.ts'
-import { type SqlType, sameType } from '../types/sql-type.ts'
+import { sameType } from '../types/sql-type.ts'
 import type { SqlValue } from '../types/value.ts'
 import { withBigints } from '../types/widening.ts'
 import { formats, type Payload, payloadType, readType } from './capabilities.ts'
@@ -40,10 +40,13 @@ function lazily<T>(load: () => Promise<T>): () => T | Promise<T> {
   }
 }
 
-function serializerOf(type: SqlType, load: () => Promise<DataCodec>): Serde<SqlValue>['serialize'] {
+function serializerOf(
+  payload: Payload,
+  load: () => Promise<DataCodec>,
+): Serde<SqlValue>['serialize'] {
   const encoder = lazily(async () => {
     const codec = await load()
-    const write = writerOf(type, codec.schema)
+    const write = writerOf(payloadType(payload), codec.schema, payload.format)
     return (value: SqlValue) => codec.encode(write(value))
   })
   return (value) => mapResult(encoder(), (encode) => encode(value))
@@ -51,7 +54,6 @@ function serializerOf(type: SqlType, load: () => Promise<DataCodec>): Serde<SqlV
 
 /** Protobuf messages without a header, whose schema follows from the columns. */
 export function bareProtobufSerde(payload: Payload): Serde<SqlValue> {
-  const type = payloadType(payload)
   const codecFor = (columns: Payload['columns']) => {
     const { schema } = generateSchema({ ...payload, columns })
     const options = mappingOptions(payload.format)
@@ -62,7 +64,7 @@ export function bareProtobufSerde(payload: Payload): Serde<SqlValue> {
   const reader = codecFor(payload.columns.map((it) => ({ ...it, type: withBigints(it.type) })))
   const read = readerOf(readType(payload))
   return {
-    serialize: serializerOf(type, async () => writer()),
+    serialize: serializerOf(payload, async () => writer()),
     deserialize: (data) => mapResult(reader(), (loaded) => read(loaded.decode(data))),
   }
 }
@@ -73,7 +75,6 @@ export function registrySerde(
   registry: SchemaRegistryClient,
 ): Serde<SqlValue> {
   const { format, isKey } = payload
-  const type = payloadType(payload)
   const schemaType = formats[format.name].schemaType ?? 'AVRO'
   const converter = new RegistryConverter(registry, {
     ...mappingOptions(format),
@@ -86,7 +87,7 @@ export function registrySerde(
     return reader instanceof Promise ? reader.then((loaded) => loaded(value)) : reader(value)
   }
   return {
-    serialize: serializerOf(type, async () => {
+    serialize: serializerOf(payload, async () => {
       const schema = await writerSchema(payload, subjectOf(topic, isKey), registry)
       registry.checkRules(schema.id, schema)
       return codecOf(registry, schema, format)

@@ -17,9 +17,11 @@ export const avroNamespace = 'io.confluent.ksql.avro_schemas'
 
 export const subjectOf = (topic: string, isKey: boolean) => `${topic}-${isKey ? 'key' : 'value'}`
 
-export function mappingOptions({ nullable }: Format): MappingOptions {
+export function mappingOptions({ nullable, keepsNulls }: Format): MappingOptions {
   return {
     lossless: true,
+    exactTypes: true,
+    exactNulls: keepsNulls,
     nullables: nullable && ({ OPTIONAL: 'optional', WRAPPER: 'wrapper' } as const)[nullable],
   }
 }
@@ -49,7 +51,8 @@ export function generateSchema(payload: Payload, latest?: Schema): Schema {
       ...mappingOptions(format),
       additionalProperties,
     })
-    const isUnion = schemaType === 'AVRO' && format.nullable !== undefined && isUnwrapped(payload)
+    const isNullable = format.nullable !== undefined || (format.keepsNulls && !payload.isKey)
+    const isUnion = schemaType === 'AVRO' && isNullable && isUnwrapped(payload)
     return isUnion ? { ...generated, schema: `["null",${generated.schema}]` } : generated
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error

@@ -1,5 +1,5 @@
 /** Describes functions, for `DESCRIBE FUNCTION` and the reference page. */
-import { formatType, type SqlType } from '../types/sql-type.ts'
+import { formatType, type SqlType, sqlNotation } from '../types/sql-type.ts'
 import { functionsByCategory } from './built-in.ts'
 import type { FunctionDefinition, ParameterType, Signature } from './definition.ts'
 import { maxArrayLength, maxStringLength } from './limits.ts'
@@ -17,7 +17,7 @@ export function formatParameter(type: ParameterType): string {
     case 'LAMBDA':
       return `(${type.parameters.map(formatParameter).join(', ')}) => ${formatParameter(type.returns)}`
     default:
-      return formatType(type as SqlType)
+      return formatType(type as SqlType, { ...sqlNotation, timeSuffix: '' })
   }
 }
 

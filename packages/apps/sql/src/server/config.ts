@@ -20,7 +20,7 @@ export type ClusterContext = Pick<SqlContext, 'config' | 'client' | 'clock' | 'r
 export type QueryProperties = Pick<ServiceConfig<typeof queryKeys>, keyof typeof queryKeys>
 
 const url = { pattern: /^(https?:\/\/.+)?$/, description: 'an HTTP URL' }
-const collectLimit = { type: 'int', default: '1000', min: 1 } as const
+const collectLimit = { type: 'int', default: '0', min: 0 } as const
 
 const flinkKeys = new Map([
   ['table.exec.state.ttl', stateTtlKey],
@@ -204,11 +204,13 @@ export const queryKeys = {
   },
   'ksql.functions.collect_list.limit': {
     ...collectLimit,
-    documentation: 'The most elements per group of `COLLECT_LIST`.',
+    documentation:
+      'The most elements per group of `COLLECT_LIST`. With 0, that is 100,000, or 1,000 with the semantics `ksqldb`.',
   },
   'ksql.functions.collect_set.limit': {
     ...collectLimit,
-    documentation: 'The most elements per group of `COLLECT_SET`.',
+    documentation:
+      'The most elements per group of `COLLECT_SET`. With 0, that is 100,000, or 1,000 with the semantics `ksqldb`.',
   },
   'ksql.query.pull.table.scan.enabled': {
     type: 'boolean',

@@ -1,5 +1,6 @@
 /** Between the records of a source's topic and its rows. */
 
+import { decodeUtf8 } from '@naru/base'
 import type { RecordPosition, StreamRecord } from '@naru/streams'
 import { checkComputedTime } from '../analyzer/computed-time.ts'
 import {
@@ -48,7 +49,9 @@ function getterOf(column: Column, columns: readonly Column[], now?: () => number
   // `timestampReader` has already evaluated the expression, and made it the record's timestamp.
   if (role === 'computed')
     return ({ timestamp }) => (column.type.kind === 'BIGINT' ? BigInt(timestamp) : timestamp)
-  if (header === undefined) return ({ headers }) => headers.map(({ key, value }) => [key, value])
+  if (header === undefined)
+    return ({ headers }) =>
+      headers.map(({ key, rawKey, value }) => [rawKey ? decodeUtf8(rawKey) : key, value])
   return ({ headers }) => headers.findLast(({ key }) => key === header)?.value ?? null
 }
 

@@ -1,5 +1,6 @@
 import { EvaluationError } from '../errors.ts'
 import type { Semantics } from '../semantics.ts'
+import { fingerprint } from './compare.ts'
 import { type DecimalType, type SqlType, type StructType, sameType } from './sql-type.ts'
 import * as text from './text.ts'
 import {
@@ -83,10 +84,20 @@ function conversionBetween(
   if (from.kind === 'MAP' && to.kind === 'MAP') {
     const key = castBetween(from.key, to.key, semantics)
     const value = castBetween(from.value, to.value, semantics)
-    return key && value && ((map: SqlMap) => new Map([...map].map(([k, v]) => [key(k), value(v)])))
+    return key && value && toMap(key, value, semantics)
   }
   if (from.kind === 'STRUCT' && to.kind === 'STRUCT') return toStruct(from, to, semantics)
   return conversions[`${from.kind} ${to.kind}`]
+}
+
+function toMap(key: Converter, value: Converter, semantics?: Semantics): Conversion {
+  return (map: SqlMap) => {
+    const entries = [...map].map(([k, v]) => [key(k), value(v)] as const)
+    const mayMerge = key !== identity && semantics !== 'ksqldb'
+    if (mayMerge && new Set(entries.map(([k]) => fingerprint(k))).size < entries.length)
+      throw new EvaluationError('Different keys of the map become equal')
+    return new Map(entries)
+  }
 }
 
 function toDecimal({ kind }: SqlType, to: DecimalType): Conversion | undefined {

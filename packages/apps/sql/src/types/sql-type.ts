@@ -85,6 +85,10 @@ export const numericKinds: readonly SqlType['kind'][] = ['INTEGER', 'BIGINT', 'D
 export const isNumeric = ({ kind }: SqlType) => numericKinds.includes(kind)
 export const isTemporal = ({ kind }: SqlType) => ['DATE', 'TIME', 'TIMESTAMP'].includes(kind)
 
+/** The digits of a second that a TIME or TIMESTAMP has. Further ones are cut off. */
+export const timePrecision = 3
+export const hasTimePrecision = ({ kind }: SqlType) => kind === 'TIME' || kind === 'TIMESTAMP'
+
 /** The types directly inside a container type. */
 export function childTypes(type: SqlType): SqlType[] {
   if (type.kind === 'ARRAY') return [type.item]
@@ -108,14 +112,26 @@ export function formatName(name: string): string {
 
 export const quoteName = (name: string) => `\`${name.replaceAll('`', '``')}\``
 
+/** How types are written. */
+export interface Notation {
+  nameOf(name: string): string
+  /** What follows TIME and TIMESTAMP. */
+  readonly timeSuffix: string
+}
+
+export const sqlNotation: Notation = { nameOf: formatName, timeSuffix: `(${timePrecision})` }
+/** That of ksqlDB's HTTP API, whose clients parse the types of a result. */
+export const httpNotation: Notation = { nameOf: quoteName, timeSuffix: '' }
+
 /** The SQL text of a type. */
-export function formatType(type: SqlType, nameOf: (name: string) => string = formatName): string {
-  const format = (child: SqlType) => formatType(child, nameOf)
+export function formatType(type: SqlType, notation = sqlNotation): string {
+  const format = (child: SqlType) => formatType(child, notation)
+  if (hasTimePrecision(type)) return type.kind + notation.timeSuffix
   if (type.kind === 'DECIMAL') return `DECIMAL(${type.precision}, ${type.scale})`
   if (type.kind === 'ARRAY') return `ARRAY<${format(type.item)}>`
   if (type.kind === 'MAP') return `MAP<${format(type.key)}, ${format(type.value)}>`
   if (type.kind !== 'STRUCT') return type.kind
-  const fields = type.fields.map((field) => `${nameOf(field.name)} ${format(field.type)}`)
+  const fields = type.fields.map((field) => `${notation.nameOf(field.name)} ${format(field.type)}`)
   return `STRUCT<${fields.join(', ')}>`
 }
 

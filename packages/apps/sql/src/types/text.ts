@@ -97,6 +97,12 @@ export function parseDouble(text: string): number {
   throw invalid(text, 'a DOUBLE')
 }
 
+/** Undefined for text of which `Buffer.from` would skip a part. Line breaks are allowed. */
+export function parseBase64(text: string): Buffer | undefined {
+  if (!/^[\w+/\r\n-]*={0,2}$/.test(text)) return undefined
+  return text.replace(/[\r\n=]/g, '').length % 4 === 1 ? undefined : Buffer.from(text, 'base64')
+}
+
 export function parseDecimal(text: string): Decimal {
   if (numberPattern.test(text.trim())) return new Decimal(text.trim())
   throw invalid(text, 'a DECIMAL')

@@ -14,6 +14,12 @@ export interface MappingOptions {
    * read back as an empty array. Defaults to false. Such fields are always read.
    */
   readonly nullArrays?: boolean | undefined
+  /**
+   * Protobuf: whether a field is optional only if a null is read back as null. Arrays and maps then
+   * get the field of `nullArrays`, numbered by their position from 20,001 on, so that appending a
+   * field changes no number. Defaults to false.
+   */
+  readonly exactNulls?: boolean | undefined
   /** Protobuf: whether a wrapper message is a scalar rather than a struct. Defaults to true. */
   readonly unwrapPrimitives?: boolean | undefined
   /**

@@ -75,7 +75,7 @@ it('a query of state version 5 keeps the type of its sum', async () => {
   expect(compilePersistentQuery(stored, engine.runtime).root.types).toEqual([{ kind: 'INTEGER' }])
 })
 
-it('partial sums yield the nearest double, however they are merged', () => {
+it('partial sums yield the nearest double, however they are merged', async () => {
   const Exact = Decimal.clone({ precision: 4000 })
   const exact = (value: number) => new Exact(2).pow(-120).times(`${BigInt(value * 2 ** 120)}`)
   // Few distinct bits make ties frequent.
@@ -86,14 +86,14 @@ it('partial sums yield the nearest double, however they are merged', () => {
     )
     .map(([mantissa, exponent]) => mantissa * 2 ** exponent)
   const sumOf = (values: number[]) => values.reduce<PartialSums>(plus, 0)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(doubles), fc.array(doubles), (first, second) => {
       const expected = Number(Exact.sum(0, ...[...first, ...second].map(exact)))
       expect(nearest(plus(sumOf(first), sumOf(second))) + 0).toBe(expected + 0)
     }),
     { numRuns: 300 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(doubles, fc.integer({ min: 1, max: 100 }), (value, count) => {
       expect(mean(sumOf(Array(count).fill(value)), count)).toBe(value + 0)
     }),

@@ -1,6 +1,7 @@
 import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import { EvaluationError } from '../../errors.ts'
 import { BIGINT, BYTES, DOUBLE, INTEGER, type SqlType, STRING } from '../../types/sql-type.ts'
+import { parseBase64 } from '../../types/text.ts'
 import type { SqlValue } from '../../types/value.ts'
 import { fixed, optional, scalar, withKsqldb } from '../builders.ts'
 import { checkStringLength } from '../limits.ts'
@@ -9,9 +10,7 @@ function unknownEncoding(encoding: string): EvaluationError {
   return new EvaluationError(`The encoding must be hex, utf8, ascii or base64, got '${encoding}'`)
 }
 
-/** `Buffer.from` would silently skip invalid characters. */
-function checked(text: string, encoding: 'hex' | 'base64', isValid: boolean): Buffer {
-  if (isValid) return Buffer.from(text, encoding)
+function invalid(text: string, encoding: string): never {
   throw new EvaluationError(`'${text.slice(0, 100)}' is not valid ${encoding}`)
 }
 
@@ -26,10 +25,7 @@ interface Charset {
   decode(bytes: Buffer): string
 }
 
-function requireAscii(text: string): string {
-  if (!/\P{ASCII}/u.test(text)) return text
-  throw new EvaluationError(`'${text.slice(0, 100)}' is not valid ascii`)
-}
+const requireAscii = (text: string) => (/\P{ASCII}/u.test(text) ? invalid(text, 'ascii') : text)
 
 const failing: Charsets = {
   ascii: {
@@ -53,10 +49,12 @@ function toBytes(charsets: Charsets, text: string, encoding: string): Buffer {
       const digits = /^0x/i.test(text)
         ? text.slice(2).padStart(text.length - 2 + (text.length % 2), '0')
         : text.replace(/^x'(.*)'$/i, '$1')
-      return checked(digits, 'hex', digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits))
+      // `Buffer.from` would silently skip invalid characters.
+      const isValid = digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits)
+      return isValid ? Buffer.from(digits, 'hex') : invalid(digits, 'hex')
     }
     case 'base64':
-      return checked(text, 'base64', /^[\w+/\r\n-]*={0,2}$/.test(text))
+      return parseBase64(text) ?? invalid(text, 'base64')
     case 'ascii':
       return charsets.ascii.encode(text)
     case 'utf8':

@@ -4,7 +4,7 @@ import type { TimeSlicer } from '@naru/base'
 import { type Column, formatColumns } from '../../catalog/source.ts'
 import { type Semantics, semanticsOf } from '../../semantics.ts'
 import { formatJson } from '../../types/json-text.ts'
-import { formatType, quoteName } from '../../types/sql-type.ts'
+import { formatType, httpNotation } from '../../types/sql-type.ts'
 import type {
   Chunk,
   Cursor,
@@ -28,7 +28,7 @@ function streamHeader(id: string, columns: readonly Column[]): string {
   return JSON.stringify({
     queryId: id,
     columnNames: columns.map(({ name }) => name),
-    columnTypes: columns.map(({ type }) => formatType(type, quoteName)),
+    columnTypes: columns.map(({ type }) => formatType(type, httpNotation)),
   })
 }
 
@@ -37,7 +37,7 @@ export const resultFormats = {
   v1: {
     contentType: 'application/json',
     header: (id, columns) =>
-      `[{"header":${JSON.stringify({ queryId: id, schema: formatColumns(columns, quoteName) })}}`,
+      `[{"header":${JSON.stringify({ queryId: id, schema: formatColumns(columns, httpNotation) })}}`,
     row: (columns) => `,\n{"row":{"columns":${columns}}}`,
     tombstone: (columns) => `,\n{"row":{"columns":${columns},"tombstone":true}}`,
     end: (message) => (message === undefined ? ']\n' : `,\n{"finalMessage":"${message}"}]\n`),

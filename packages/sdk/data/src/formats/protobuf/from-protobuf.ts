@@ -53,7 +53,9 @@ class ProtobufBinder {
     const flags = nullFlagsOf(type.fields)
     const fields = type.fields.filter(({ name }) => !flags.has(name))
     return this.#walk.enter(type, fullName, () => {
-      const bindField = (field: MessageField) => this.#field(field, fullName)
+      const flagged = new Set(flags.values())
+      const bindField = (field: MessageField) =>
+        this.#field(field, fullName, flagged.has(field.name))
       const declared = Map.groupBy(
         fields.filter(({ oneof }) => oneof !== undefined),
         ({ oneof }) => oneof,
@@ -71,11 +73,13 @@ class ProtobufBinder {
     })
   }
 
-  #field(field: MessageField, owner: string): Member {
+  #field(field: MessageField, owner: string, hasNullFlag = false): Member {
     return this.#walk.enter(field, `${owner}.${field.name}`, () => {
       const binding = withDefault(this.#container(field), field)
       const parameters = { ...binding.schema.parameters, [protobufNames.tag]: `${field.number}` }
-      return { ...annotated(nullable(binding), { parameters }), name: field.name }
+      const isOptional = !this.#options.exactNulls || field.hasPresence || hasNullFlag
+      const member = annotated(isOptional ? nullable(binding) : binding, { parameters })
+      return { ...member, name: field.name }
     })
   }
 

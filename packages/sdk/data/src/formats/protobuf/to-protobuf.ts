@@ -26,6 +26,9 @@ const messageTypes = {
   timestamp: 'google.protobuf.Timestamp',
 } as const
 
+/** Protobuf reserves the numbers from 19,000 to 19,999. */
+const firstFlagNumber = 20_001
+
 export function toProtobufSchema(schema: DataSchema, options: MappingOptions): string {
   if (schema.type !== 'struct') {
     throw new SchemaError(`The root of a Protobuf schema must be a struct, got ${schema.type}`)
@@ -63,13 +66,18 @@ class ProtobufGenerator {
 
   /** The flags of null-flags.ts come last, so that they change the number of no other field. */
   fieldsOf(struct: StructSchema): readonly Field[] {
-    if (!this.#options.nullArrays || isDebeziumStruct(struct)) return struct.fields
-    const arrays = struct.fields.filter(({ schema }) => schema.type === 'array' && schema.optional)
-    const flagOf = ({ name }: Field): Field => ({
-      name: `__${name}_is_null`,
-      schema: { type: 'boolean', parameters: { [protobufNames.nullFlag]: name } },
+    const { nullArrays, exactNulls } = this.#options
+    if (!(nullArrays || exactNulls) || isDebeziumStruct(struct)) return struct.fields
+    const flags = struct.fields.flatMap(({ name, schema }, index): Field[] => {
+      const isRepeated = schema.type === 'array' || (exactNulls && schema.type === 'map')
+      if (!isRepeated || !schema.optional) return []
+      const parameters = {
+        [protobufNames.nullFlag]: name,
+        ...(exactNulls && { [protobufNames.tag]: `${firstFlagNumber + index}` }),
+      }
+      return [{ name: `__${name}_is_null`, schema: { type: 'boolean', parameters } }]
     })
-    return [...struct.fields, ...arrays.map(flagOf)]
+    return [...struct.fields, ...flags]
   }
 
   /** @param isRow False for Debezium's own structs, which need no annotations. */
