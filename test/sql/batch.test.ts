@@ -49,6 +49,24 @@ it('the guide has commands that print what it shows', async () => {
   expect(readdirSync(env.TMPDIR).filter((name) => name.startsWith('naru-sql-'))).toEqual([])
 })
 
+it('writes no formula to CSV, and leaves numbers and the order of rows alone', async () => {
+  const query = `SELECT * FROM (VALUES ('=1+1', -1.5e-7), ('\u00a0@a', -2), ('-12', NULL), (NULL, 4), ('a=b', 3))
+    AS t ("+text", n) ORDER BY n NULLS LAST`
+  const expected = (small: string, unit: string) => [
+    "'+text,n",
+    `'\u00a0@a,-2${unit}`,
+    `'=1+1,${small}`,
+    `a=b,3${unit}`,
+    `,4${unit}`,
+    '-12,',
+  ]
+  expect(await csvOf(query)).toEqual(expected('-1.5e-7', ''))
+  const { code, stderr } = await batch(query, '-o', 'formulas.csv')
+  expect(code, stderr).toBe(0)
+  const file = readFileSync(join(env.TMPDIR, 'formulas.csv'), 'utf8')
+  expect(file.trimEnd().split('\n')).toEqual(expected('-1.5e-07', '.0'))
+})
+
 it('infers the columns of JSON, and keeps records that are not JSON', async () => {
   const values = ['{"id":\n9007199254740993}', '{"id":2,"rowkey":"a,b"}', null, '{}', '1},"k":"x']
   await write('mixed.values', values)

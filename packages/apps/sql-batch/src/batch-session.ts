@@ -11,6 +11,7 @@ import {
   ResultReturnType,
 } from '@duckdb/node-api'
 import { quoteText } from './column-types.ts'
+import { withoutFormulas } from './csv-export.ts'
 import { toBatchError } from './errors.ts'
 import { type TopicSource, TopicTables } from './topic-tables.ts'
 
@@ -93,11 +94,13 @@ export class BatchSession implements AsyncDisposable {
     { path, format }: { path: string; format: 'parquet' | 'csv' },
   ): Promise<number> {
     return this.#withTopics(query, signal, async () => {
-      const copy = `COPY (${query}\n) TO ${quoteText(path)} (FORMAT ${format})`
-      const result = await this.#connection.run(copy).catch((error: unknown) => {
+      try {
+        const rows = format === 'csv' ? await withoutFormulas(this.#connection, query) : query
+        const copy = `COPY (${rows}\n) TO ${quoteText(path)} (FORMAT ${format})`
+        return (await this.#connection.run(copy)).rowsChanged
+      } catch (error) {
         throw toBatchError(error, { context: `Cannot export to ${path}: ` })
-      })
-      return result.rowsChanged
+      }
     })
   }
 

@@ -55,6 +55,7 @@ export type {
 } from './config-resolver.ts'
 export { namesOf, resolveSettings, typedValue } from './config-resolver.ts'
 export { consumerLagOf } from './consumer-lag.ts'
+export { escapeFormula, formulaPattern, negativeNumberPattern } from './csv-formula.ts'
 export { expectedDeliveryTime, isDeliveryTime } from './delivery-time.ts'
 export type { DemotionReason, Impairment } from './demotion.ts'
 export { demotionReasons, impairmentByReason, impairments } from './demotion.ts'

@@ -14,7 +14,7 @@ async function namesIn(topics: string[], kafkaClusterId: string, isDefault: bool
     cluster: { describe: async () => ({ clusterId: 'ours' }) },
   }
   const catalog = serverCatalog(
-    { connect: () => connection, isDefault },
+    { connect: () => connection, isDefault, startChecks: true },
     { admin } as Client,
     undefined,
   )

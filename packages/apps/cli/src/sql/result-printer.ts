@@ -1,5 +1,6 @@
 import { pluralize } from '@naru/base'
 import { escapeText, print, printHint, styled, successLine } from '@naru/cli-kit'
+import { escapeFormula } from '@naru/model'
 import type { ResultPrinter, ResultSet, Rows } from './engine.ts'
 
 export const sqlFormats = ['table', 'json', 'csv'] as const
@@ -34,7 +35,7 @@ async function printJson({ columns, rows }: ResultSet): Promise<void> {
 /** RFC 4180. NULL is an empty field, and an empty string is quoted. */
 async function printCsv({ columns, rows }: ResultSet): Promise<void> {
   const field = (value: unknown) => {
-    const text = textOf(value)
+    const text = typeof value === 'string' ? escapeFormula(value) : textOf(value)
     if (text === undefined) return ''
     return /^$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
   }

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { pluralize } from '@naru/base'
 import type { BatchRecord } from '@naru/client'
+import { escapeFormula } from '@naru/model'
 import type { DownloadFrame } from '../api-types.ts'
 import type { Decoded } from '../records/matcher.ts'
 import { detectText } from '../records/payloads.ts'
@@ -96,12 +97,10 @@ function csvLine(partition: number, record: BatchRecord, { key, value }: Decoded
   return csvRow([...place, key?.text, value?.text, headers.join('\n')])
 }
 
-/** RFC 4180. A cell that a spreadsheet would run as a formula gets an apostrophe (CWE-1236). */
+/** RFC 4180. */
 export function csvRow(cells: readonly (string | undefined)[]): string {
-  const quoted = cells.map((cell) => {
-    if (cell === undefined) return ''
-    const isFormula = /^(?:[\t\r\n]|\s*[=+\-@＝＋－＠])/.test(cell) && !/^-\d+(\.\d+)?$/.test(cell)
-    return `"${isFormula ? "'" : ''}${cell.replaceAll('"', '""')}"`
-  })
+  const quoted = cells.map((cell) =>
+    cell === undefined ? '' : `"${escapeFormula(cell).replaceAll('"', '""')}"`,
+  )
   return `${quoted.join(',')}\r\n`
 }
