@@ -6,6 +6,7 @@ import { ScatteredOutputError, StoreUnavailableError, TopologyError } from './er
 import { DistributedStore, type QueryOptions } from './queries/distributed-store.ts'
 import { queryRemote, signEndpoint, startQueryServer } from './queries/query-server.ts'
 import {
+  checkRestorable,
   defaultLogger,
   deploy,
   Failovers,
@@ -41,7 +42,10 @@ export type StreamsState =
 export interface StreamsEvents {
   state: [state: StreamsState]
   restore: [progress: RestoreProgress]
-  /** After an outage or fencing, the instance discards its uncommitted work and rejoins. */
+  /**
+   * After an outage, fencing or damage to local state, the instance discards its uncommitted work
+   * and rejoins.
+   */
   recovery: [cause: unknown]
   /** A result is older than the `retention.ms` of its topic. Emitted once for each topic. */
   expiredOutput: [message: string]
@@ -315,10 +319,13 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
           onCommit: (progress) => this.#recoveries.onCommit(progress),
         })
       } catch (err) {
-        if (this.#session === undefined || !isRecoverable(err)) throw err
+        if (this.#session === undefined) throw err
+        const wasDamaged = await directory.discardIfDamaged(err)
+        if (!wasDamaged && !isRecoverable(err)) throw err
         if (err instanceof ScatteredOutputError) this.#scatteredSinks.add(err.sink)
         this.#recoveries.onRecovery(err, this.#session.tasks.discardedTasks)
-        config.logger.warn('streams-recovering', { err, stalledRecoveries: this.stall?.recoveries })
+        const stalledRecoveries = this.stall?.recoveries
+        if (!wasDamaged) config.logger.warn('streams-recovering', { err, stalledRecoveries })
         this.#setState('recovering')
         this.emit('recovery', err)
         await sleep(config.clock, recoveryDelayMs, signal)
@@ -348,6 +355,7 @@ export class KafkaStreams extends EventEmitter<StreamsEvents> implements AsyncDi
       this.#scatteredSinks,
       inputClient,
     )
+    await checkRestorable(client, deployment, options.directory)
     this.#session = new Session(client, deployment, { ...options, inputClient })
     await this.#session.run(this.#stopping.signal)
   }

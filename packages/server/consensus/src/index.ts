@@ -18,7 +18,6 @@ export {
   readOfflineLog,
 } from './recovery/offline-log.ts'
 export { findRunningPeers, type RunningPeer } from './recovery/running-peers.ts'
-export { isLevelCorruption, isLevelLogCorrupt } from './storage/level-corruption.ts'
 export { assertHardStateIntact } from './storage/level-raft-storage.ts'
 export { assertUnlocked, lockDirectory } from './storage/level-store.ts'
 export { MemoryDisk, MemoryRaftStorage } from './storage/memory-raft-storage.ts'

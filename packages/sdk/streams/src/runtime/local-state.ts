@@ -84,6 +84,11 @@ export class LocalState {
     return replica
   }
 
+  /** @throws StateStoreError if a read before this call may have returned damaged data. */
+  verify(): Promise<void> {
+    return this.#options.directory.verify()
+  }
+
   /** Discards the writes since the last checkpoint. */
   close(replicas: Iterable<Replica> = this.#replicas.values()): void {
     for (const replica of replicas) {

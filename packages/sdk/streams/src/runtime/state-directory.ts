@@ -3,63 +3,19 @@ import { mkdir, realpath } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { SerialQueue } from '@naru/async'
-import { type Clock, escapeFileName, randomId } from '@naru/base'
-import type { Level } from 'level'
+import { escapeFileName, randomId } from '@naru/base'
 import { StateStoreError } from '../errors.ts'
-import { int32, toBuffer } from '../state/binary.ts'
-import type { ByteRange, ByteStore, ByteWrite } from '../state/byte-store.ts'
+import type { ByteStore } from '../state/byte-store.ts'
 import type { StreamsConfig } from './config.ts'
+import { DamagedStateError } from './level/file-guard.ts'
+import { GuardedLevel } from './level/guarded-level.ts'
+import { LevelByteStore, prefixOf } from './level/level-byte-store.ts'
 
-type Database = Level<Buffer, Buffer>
-
-const prefixOf = (keyspaceId: number) => toBuffer(int32(keyspaceId))
 const catalogKey = prefixOf(0)
 const maxInstancesPerDirectory = 256
 
-/** A second attempt to lock a file would release the POSIX lock that this process holds on it. */
-const lockedPaths = new Set<string>()
-
-class LevelByteStore implements ByteStore {
-  readonly #database: Database
-  readonly #prefix: Buffer
-
-  constructor(database: Database, keyspaceId: number) {
-    this.#database = database
-    this.#prefix = prefixOf(keyspaceId)
-  }
-
-  get(key: Buffer): Buffer | undefined {
-    return this.#database.getSync(this.#qualify(key))
-  }
-
-  async write(writes: Iterable<ByteWrite>): Promise<void> {
-    const batch = this.#database.batch()
-    for (const { key, value } of writes) {
-      if (value === null) batch.del(this.#qualify(key))
-      else batch.put(this.#qualify(key), value)
-    }
-    // Without `sync`, a power failure could keep a checkpoint but lose an earlier batch.
-    await batch.write({ sync: true })
-  }
-
-  async *keys(range: ByteRange): AsyncIterable<Buffer> {
-    for await (const key of this.#database.keys(this.#qualifyRange(range))) {
-      yield key.subarray(this.#prefix.length)
-    }
-  }
-
-  clear(range: ByteRange): Promise<void> {
-    return this.#database.clear(this.#qualifyRange(range))
-  }
-
-  #qualify(key: Buffer): Buffer {
-    return Buffer.concat([this.#prefix, key])
-  }
-
-  #qualifyRange({ gte, lt }: ByteRange): ByteRange {
-    return { gte: this.#qualify(gte), lt: this.#qualify(lt) }
-  }
-}
+/** A release that knows no checksums sees another origin, and so rebuilds the keyspace. */
+const withChecksums = (origin: string) => `${origin} crc32c`
 
 interface Keyspace {
   readonly id: number
@@ -71,15 +27,16 @@ interface Keyspace {
 
 /**
  * The local state of one instance: a LevelDB with a keyspace per store partition. With a single
- * database, memory and file descriptors do not grow with the number of tasks.
+ * database, memory and file descriptors do not grow with the number of tasks. After damage to it,
+ * all keyspaces are discarded.
  */
 export class StateDirectory implements AsyncDisposable {
   /** Stable across restarts, so that an instance can abort the transaction it left open. */
   readonly processId: string
   /** A hash of the host name and the path. */
   readonly #location: string
-  readonly #database: Database
-  readonly #clock: Clock
+  readonly #level: GuardedLevel
+  readonly #config: StreamsConfig
   readonly #keyspaces: Map<string, Keyspace>
   readonly #unusedSince: Map<string, number>
   readonly #changes = new SerialQueue()
@@ -89,32 +46,73 @@ export class StateDirectory implements AsyncDisposable {
     const parent = join(config.stateDir, escapeFileName(config.applicationId))
     await mkdir(parent, { recursive: true, mode: 0o700 })
     for (let slot = 0; slot < maxInstancesPerDirectory; slot++) {
-      const database = await openUnlessLocked(join(await realpath(parent), String(slot)))
-      if (database === undefined) continue
-      const directory = new StateDirectory(database, config)
+      const path = join(await realpath(parent), String(slot))
+      const level = await GuardedLevel.openUnlessLocked(path, config.clock)
+      if (level === undefined) continue
+      const directory = new StateDirectory(level, config)
+      if (level.pastDamage !== undefined) directory.#logDamage()
       await directory.#saveCatalog()
       return directory
     }
     throw new StateStoreError(`Cannot lock a state directory in ${parent}`)
   }
 
-  private constructor(database: Database, { clock, random }: StreamsConfig) {
-    const catalog = JSON.parse(database.getSync(catalogKey)?.toString() ?? '{}')
-    this.#location = hash('sha256', `${hostname()}:${database.location}`)
+  private constructor(level: GuardedLevel, config: StreamsConfig) {
+    const { clock, random } = config
+    const catalog = JSON.parse(level.database.getSync(catalogKey)?.toString() ?? '{}')
+    this.#location = hash('sha256', `${hostname()}:${level.path}`)
     const isOriginal = catalog.location === this.#location
     // A copied directory gets a new ID. The ID is part of the transactional ID, so two instances
     // with the same one would fence each other forever.
     this.processId = isOriginal ? catalog.processId : randomId(random)
-    this.#database = database
-    this.#clock = clock
+    this.#level = level
+    this.#config = config
     this.#keyspaces = new Map(catalog.keyspaces)
     this.#unusedSince = new Map(this.#keyspaces.keys().map((name) => [name, clock.monotonic()]))
+  }
+
+  get path(): string {
+    return this.#level.path
+  }
+
+  /** Why the state was discarded. Kept across restarts until `forgetDamage`. */
+  get pastDamage(): string | undefined {
+    return this.#level.pastDamage
+  }
+
+  forgetDamage(): Promise<void> {
+    return this.#level.forgetDamage()
+  }
+
+  /** @throws StateStoreError if a read before this call may have returned damaged data. */
+  verify(): Promise<void> {
+    return this.#level.verify()
+  }
+
+  /**
+   * Discards all keyspaces if there is damage, which can be behind any failure. None may be in use.
+   * @returns Whether it did.
+   */
+  discardIfDamaged(failure: unknown): Promise<boolean> {
+    return this.#changes.run(async () => {
+      this.#level.diagnose(failure)
+      const damage = await this.#level.verify().catch((error: unknown) => error)
+      if (!(damage instanceof DamagedStateError)) return false
+      await this.#level.discard(damage.message)
+      this.#keyspaces.clear()
+      this.#unusedSince.clear()
+      this.#logDamage()
+      await this.#saveCatalog()
+      return true
+    })
   }
 
   /** Returns the keyspace for reading, if it holds data of this origin. */
   peek(name: string, origin: string): ByteStore | undefined {
     const keyspace = this.#keyspaces.get(name)
-    return keyspace?.origin === origin ? new LevelByteStore(this.#database, keyspace.id) : undefined
+    const hasChecksums = keyspace?.origin === withChecksums(origin)
+    if (!hasChecksums && keyspace?.origin !== origin) return undefined
+    return new LevelByteStore(this.#level, keyspace.id, hasChecksums)
   }
 
   /** Returns the keyspace, emptied unless its data has this origin and `isValid`. */
@@ -126,26 +124,26 @@ export class StateDirectory implements AsyncDisposable {
     return this.#changes.run(async () => {
       this.#unusedSince.delete(name)
       const existing = this.peek(name, origin)
-      const now = this.#clock.now()
+      const now = this.#config.clock.now()
       const idleMs = now - (this.#keyspaces.get(name)?.usedAt ?? 0)
       if (existing !== undefined && isValid(existing, idleMs)) return existing
       await this.#wipe(name)
       const id = this.#keyspaces.get(name)?.id ?? this.#keyspaces.size + 1
-      this.#keyspaces.set(name, { id, origin, usedAt: now })
+      this.#keyspaces.set(name, { id, origin: withChecksums(origin), usedAt: now })
       await this.#saveCatalog()
-      return new LevelByteStore(this.#database, id)
+      return new LevelByteStore(this.#level, id, true)
     })
   }
 
   release(name: string): void {
-    this.#unusedSince.set(name, this.#clock.monotonic())
+    this.#unusedSince.set(name, this.#config.clock.monotonic())
   }
 
   /** Records that the acquired keyspaces are still in use. */
   touch(): Promise<void> {
     return this.#changes.run(() => {
       for (const [name, keyspace] of this.#keyspaces) {
-        if (!this.#unusedSince.has(name)) keyspace.usedAt = this.#clock.now()
+        if (!this.#unusedSince.has(name)) keyspace.usedAt = this.#config.clock.now()
       }
       return this.#saveCatalog()
     })
@@ -154,7 +152,7 @@ export class StateDirectory implements AsyncDisposable {
   deleteUnused(delayMs: number): Promise<void> {
     return this.#changes.run(async () => {
       for (const [name, since] of this.#unusedSince) {
-        if (this.#clock.monotonic() - since < delayMs) continue
+        if (this.#config.clock.monotonic() - since < delayMs) continue
         this.#unusedSince.delete(name)
         await this.#wipe(name)
       }
@@ -162,8 +160,13 @@ export class StateDirectory implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#changes.run(() => this.#database.close())
-    lockedPaths.delete(this.#database.location)
+    await this.#changes.run(() => this.#level[Symbol.asyncDispose]())
+  }
+
+  #logDamage(): void {
+    const { applicationId, logger } = this.#config
+    const { path, pastDamage: reason } = this
+    logger.warn('streams-state-damaged', { applicationId, path, reason })
   }
 
   async #wipe(name: string): Promise<void> {
@@ -171,7 +174,7 @@ export class StateDirectory implements AsyncDisposable {
     if (keyspace === undefined) return
     keyspace.origin = null
     await this.#saveCatalog()
-    await this.#database.clear({ gte: prefixOf(keyspace.id), lt: prefixOf(keyspace.id + 1) })
+    await this.#level.database.clear({ gte: prefixOf(keyspace.id), lt: prefixOf(keyspace.id + 1) })
   }
 
   #saveCatalog(): Promise<void> {
@@ -180,28 +183,8 @@ export class StateDirectory implements AsyncDisposable {
       location: this.#location,
       keyspaces: [...this.#keyspaces],
     }
-    return this.#database.put(catalogKey, Buffer.from(JSON.stringify(catalog)), { sync: true })
-  }
-}
-
-async function openUnlessLocked(path: string): Promise<Database | undefined> {
-  const { Level } = await import('level')
-  if (lockedPaths.has(path)) return undefined
-  lockedPaths.add(path)
-  const database: Database = new Level(path, {
-    keyEncoding: 'buffer',
-    valueEncoding: 'buffer',
-    writeBufferSize: 8 << 20,
-    // LevelDB maps its open tables into memory. This is its minimum: 64 tables of 2 MiB.
-    maxOpenFiles: 74,
-  })
-  try {
-    await database.open()
-    return database
-  } catch (error) {
-    lockedPaths.delete(path)
-    const { cause } = error as { cause?: { code?: string } }
-    if (cause?.code === 'LEVEL_LOCKED') return undefined
-    throw new StateStoreError(`Cannot open local state in ${path}: ${cause ?? error}`, { cause })
+    return this.#level.database.put(catalogKey, Buffer.from(JSON.stringify(catalog)), {
+      sync: true,
+    })
   }
 }

@@ -274,6 +274,8 @@ export class TaskSet {
     const deadline = config.clock.monotonic() + jobShare * config.transactionTimeoutMs
     const isOverdue = () => config.clock.monotonic() >= deadline
     marks.requireSameHistory()
+    // Without a transaction, the changelog records of a flush cannot be taken back.
+    if (!producer.isTransactional) await state.verify()
     const changed = this.#running().filter(
       (running) => running.task.hasUncommittedWork || running.marks.needsCommit,
     )
@@ -285,11 +287,13 @@ export class TaskSet {
     )
     // Partitions that were added to an input may have earlier records, which these tasks have not
     // waited for. If there are none after the flush, all work in this commit preceded them.
-    const checked = checkUnchanged(client, changed.length > 0 ? guardedTopicsOf(deployment) : [])
+    const guarded = changed.length > 0 ? guardedTopicsOf(deployment) : []
+    const checked = Promise.all([checkUnchanged(client, guarded), state.verify()])
     checked.catch(() => {})
     const offsetsOf = (written: Parameters<typeof marks.attach>[1]) =>
       checked.then(async () => withLeaderEpochs(consumer, await marks.attach(commits, written)))
     const endOffsetOf = changed.length > 0 ? await producer.commit(offsetsOf, member) : undefined
+    await checked
     for (const { spec, task } of changed) {
       if (this.#hasAdvanced(task)) this.advancedTasks.add(spec.id)
       this.#committedWork.set(task, task.completedWork)

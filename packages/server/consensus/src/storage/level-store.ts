@@ -1,8 +1,7 @@
 import { access, chmod, constants, rm } from 'node:fs/promises'
-import { type FileSystem, FileSystemError } from '@naru/base'
+import { type FileSystem, FileSystemError, isLevelCorruption } from '@naru/base'
 import { Level } from 'level'
 import { MetadataStoreError } from '../errors.ts'
-import { isLevelCorruption } from './level-corruption.ts'
 
 export type BinaryLevel = Level<Buffer, Buffer>
 

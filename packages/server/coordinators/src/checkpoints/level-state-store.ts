@@ -1,6 +1,12 @@
 import { Semaphore } from '@naru/async'
-import type { Clock, FileSystem, Logger, TimeSlicer } from '@naru/base'
-import { isLevelCorruption, isLevelLogCorrupt } from '@naru/consensus'
+import {
+  type Clock,
+  type FileSystem,
+  isLevelCorruption,
+  isLevelLogCorrupt,
+  type Logger,
+  type TimeSlicer,
+} from '@naru/base'
 import { Level } from 'level'
 import {
   checkExpected,

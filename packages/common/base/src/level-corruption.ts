@@ -7,7 +7,8 @@
  * and data. Types are 1 FULL, 2 FIRST, 3 MIDDLE and 4 LAST. A block trailer shorter than a header
  * is zero-filled.
  */
-import { crc32c, type FileSystem } from '@naru/base'
+import { crc32c } from './crc32c.ts'
+import type { FileSystem } from './file-system.ts'
 
 const blockBytes = 32_768
 const headerBytes = 7
@@ -36,16 +37,23 @@ export async function isLevelLogCorrupt(
   let sawInvalid = false
   for (const name of logs) {
     const bytes = await fileSystem.readFile(`${directory}/${name}`)
-    for (const isValid of scanBatches(bytes)) {
-      if (isValid && sawInvalid) return true
-      sawInvalid ||= !isValid
+    for (const fragment of scanLevelLog(bytes)) {
+      if (fragment?.isFirst && sawInvalid) return true
+      sawInvalid ||= fragment === undefined
     }
   }
   return false
 }
 
-/** Yields true for each valid batch start, and false for each position without a valid record. */
-function* scanBatches(bytes: Buffer): Generator<boolean> {
+/** The part of a batch, or of an edit of the manifest, that lies in one block. */
+interface LevelFragment {
+  readonly isFirst: boolean
+  readonly isLast: boolean
+  readonly data: Buffer
+}
+
+/** Yields each valid record, and undefined for each position without one. */
+export function* scanLevelLog(bytes: Buffer): Generator<LevelFragment | undefined> {
   for (let block = 0; block < bytes.length; block += blockBytes) {
     const end = Math.min(bytes.length, block + blockBytes)
     let position = block
@@ -58,8 +66,13 @@ function* scanBatches(bytes: Buffer): Generator<boolean> {
         type <= lastType &&
         next <= end &&
         isChecksumValid(bytes, position, next)
-      if (!isRecord) yield false
-      else if (type === fullType || type === firstType) yield true
+      yield isRecord
+        ? {
+            isFirst: type === fullType || type === firstType,
+            isLast: type === fullType || type === lastType,
+            data: bytes.subarray(position + headerBytes, next),
+          }
+        : undefined
       // The length of a corrupt record is unreliable, so resynchronize byte by byte.
       position = isRecord ? next : position + 1
     }
@@ -68,6 +81,10 @@ function* scanBatches(bytes: Buffer): Generator<boolean> {
 
 function isChecksumValid(bytes: Buffer, position: number, next: number): boolean {
   const checksum = crc32c(bytes.subarray(position + 6, next))
-  const masked = (((checksum >>> 15) | (checksum << 17)) + 0xa282ead8) >>> 0
-  return bytes.readUInt32LE(position) === masked
+  return bytes.readUInt32LE(position) === maskLevelChecksum(checksum)
+}
+
+/** The form in which LevelDB stores a CRC-32C. */
+export function maskLevelChecksum(checksum: number): number {
+  return (((checksum >>> 15) | (checksum << 17)) + 0xa282ead8) >>> 0
 }
