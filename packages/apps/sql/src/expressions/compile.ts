@@ -130,7 +130,21 @@ function rejectingNull(operand: Evaluator): Evaluator {
   }
 }
 
+/** Like CASE, these evaluate only the arguments that they need, so a later one cannot fail. */
+const coalescing = ['COALESCE', 'IFNULL']
+
+function firstValueOf(operands: readonly Evaluator[]): Evaluator {
+  return (row) => {
+    for (const operand of operands) {
+      const value = operand(row)
+      if (value !== null) return value
+    }
+    return null
+  }
+}
+
 function call(node: TypedCall, operands: Evaluator[], context: EvaluationContext): Evaluator {
+  if (coalescing.includes(node.definition.name)) return firstValueOf(operands)
   const overload = node.definition.overloads[node.overload] as ScalarOverload | TableOverload
   const implementation = locate(node.syntax.at, () => overload.create(bindCall(node, context)))
   const apply = implementation as (...values: SqlValue[]) => SqlValue | undefined
