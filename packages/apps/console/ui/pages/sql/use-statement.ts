@@ -67,8 +67,8 @@ export function useStatement() {
     update({ ...idle, isRunning: true })
     const sql = /;\s*$/.test(text) ? text : `${text}\n;`
     try {
-      if (/^(\s|--.*\n)*(SELECT\b|WITH\b|\()/i.test(sql))
-        await select({ sql, properties }, signal, update)
+      const query = withSettings(sql, properties)
+      if (/^(\s|--.*\n)*(SELECT\b|WITH\b|\()/i.test(query.sql)) await select(query, signal, update)
       else
         update(
           outcomeOf(
@@ -81,6 +81,16 @@ export function useStatement() {
     update({ isRunning: false })
   }
   return { outcome, run, stop: () => stop() }
+}
+
+/** A request has only one query, so the `SET` statements before it become its properties. */
+function withSettings(text: string, defaults: object) {
+  const settings = [...text.matchAll(/(?:\s|--.*\n)*SET\s*'([^']*)'\s*=\s*'([^']*)'\s*;/giy)]
+  const length = settings.reduce((sum, [setting]) => sum + setting.length, 0)
+  // Blanks keep the lines and columns to which an error refers.
+  const sql = text.slice(0, length).replace(/./g, ' ') + text.slice(length)
+  const properties = Object.fromEntries(settings.map(([, name, value]) => [name, value]))
+  return { sql, properties: { ...defaults, ...properties } }
 }
 
 /** The response has one JSON value per line: a header, rows and notices, and possibly an error. */
