@@ -56,6 +56,16 @@ export class ProcessingError extends Error implements RecordPosition {
   }
 }
 
+/** A `ProcessingError` with what SQL needs to continue past it. */
+export class StepError extends ProcessingError {
+  /** Whether an error policy may continue after the failure. */
+  isSkippable = true
+  /** Set if a result has failed after the task had finished with the record that caused it. */
+  result:
+    | { key: Uint8Array | null; value: Uint8Array | null; timestamp: number | bigint }
+    | undefined
+}
+
 /** Returns `value`, or throws a `TopologyError` unless it is an integer of at least `min`. */
 export function checkInteger(name: string, value: number, min: number): number {
   if (Number.isSafeInteger(value) && value >= min) return value

@@ -14,5 +14,6 @@ export {
   type TimerSupplier,
 } from './dsl/timers.ts'
 export { PartialAggregate } from './dsl/window-aggregators.ts'
+export { StepError } from './errors.ts'
 export { fence, findUndrained, repartitionsApartFrom } from './runtime/handover.ts'
 export { type TextFormat, textSerde } from './state/codec.ts'

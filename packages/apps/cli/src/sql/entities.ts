@@ -71,6 +71,7 @@ export interface Entity {
     readonly queryType: string
     readonly state: string
     readonly queryString: string
+    readonly error?: string
   })[]
   readonly name?: string
   readonly description?: string
@@ -86,7 +87,7 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
   if (commandStatus !== undefined) return printer.message(commandStatus.message)
   if (queryDescription !== undefined) {
     const error = lastError(queryDescription)
-    if (error !== undefined) warn(`The last failure of the query: ${error}`)
+    if (error !== undefined) warnInLines(`The last failure of the query: ${error}`)
     for (const { message } of queryDescription.notices ?? []) warn(message)
     const lines = queryDescription.executionPlan.trimEnd().split('\n')
     return printer.rows({ columns: ['PLAN'], rows: [lines.map((line) => [line])] })
@@ -101,11 +102,19 @@ export async function printEntity(entity: Entity, printer: ResultPrinter): Promi
     await printList(summary, printer)
     for (const { id, notices = [] } of entity.queries ?? entity.queryDescriptions ?? [])
       for (const { message } of notices.filter((it) => !it.isHint)) warn(`Query ${id}: ${message}`)
+    for (const { id, error } of entity.queries ?? [])
+      if (error !== undefined) warnInLines(`Query ${id}: ${error}`)
     return
   }
   const members = Object.entries(entity).filter(([name]) => !envelope.has(name))
   const list = members.length === 1 ? members[0]?.[1] : undefined
   await (Array.isArray(list) ? printList(list, printer) : printMembers(members, printer))
+}
+
+/** The error of a query can end with statements, each on a line of its own. */
+export function warnInLines(text: string): void {
+  const [first = '', ...rest] = text.split('\n')
+  warn(first, rest.length === 0 ? undefined : rest.join('\n'))
 }
 
 const lastError = ({ queryErrors }: QueryDescription) => queryErrors?.at(-1)?.errorMessage

@@ -1,6 +1,6 @@
-import { escapeLine, Failure, print, warn } from '@naru/cli-kit'
+import { escapeLine, Failure, print } from '@naru/cli-kit'
 import type { ResultPrinter, Rows, SqlEngine } from './engine.ts'
-import { type Entity, printEntity } from './entities.ts'
+import { type Entity, printEntity, warnInLines } from './entities.ts'
 import { parseExactly, type ServerConnection } from './server-connection.ts'
 import type { Statement } from './statements.ts'
 
@@ -104,7 +104,7 @@ function* parseRows(lines: readonly string[]): Generator<Rows> {
   for (const line of lines.filter((line) => !isRow(line))) {
     const { notice, message } = JSON.parse(line)
     if (notice === undefined) throw new Failure('SQL_REJECTED', message)
-    warn(notice.message)
+    warnInLines(notice.message)
   }
 }
 

@@ -57,11 +57,22 @@ export interface PersistentQuery {
   readonly writesVersions?: boolean | undefined
   /** For `INSERT INTO`, the `TIMESTAMP` column of the target if it gets each row's event time. */
   readonly timeColumn?: string | undefined
+  /** Ends the name of the topic that it has for late rows. See server/cluster/late-topics.ts. */
+  readonly lateTopicName?: string | undefined
+  /** The failures that the user has let it pass. */
+  readonly skips?: readonly Skip[] | undefined
   /** Whether the query defines its sink or source table, as opposed to inserting into it. */
   readonly isDefining: boolean
   readonly isPaused: boolean
   /** Set while the paused query writes the rows that it has read. See server/cluster/drains.ts. */
   readonly drain?: { readonly until: number; readonly wasPaused: boolean } | undefined
+}
+
+/** See topology/skips.ts. */
+export interface Skip {
+  readonly id: string
+  /** The skip is void once its topic has been created again, since offsets then repeat. */
+  readonly topicId?: string | undefined
 }
 
 /** A query that is paused only for a drain continues by itself afterward. */

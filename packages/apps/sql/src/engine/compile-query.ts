@@ -62,6 +62,7 @@ export function compilePersistentQuery(
       properties,
       isStored: true,
       createdAt: query.createdAt,
+      skips: query.skips?.map(({ id }) => id),
       decisions: decisionsOf(query),
     }),
     root,

@@ -8,7 +8,8 @@ import { findOfKind, planAlterSource, planCreateSource } from './create-source.t
 import { checkUnusedByViews, planCreateView, planDropView } from './create-view.ts'
 import { planInsertSelect } from './insert-select.ts'
 import type { Environment, StatementPlan } from './plan.ts'
-import { withFailurePolicy, withSideTopics } from './side-topics.ts'
+import { planResume } from './resume.ts'
+import { withPolicies, withSideTopics } from './side-topics.ts'
 import { titleOf } from './source-rules.ts'
 import { withWarnings } from './warnings.ts'
 import { withWidenedQueries } from './widening.ts'
@@ -44,7 +45,7 @@ export async function planStatement(
     const plan = await planners[statement.kind](statement as never, catalog, environment)
     if (statement.kind === 'controlQuery') return plan
     const warned = withWarnings(plan, catalog, environment)
-    const checked = await withSideTopics(withFailurePolicy(warned, catalog), environment)
+    const checked = await withSideTopics(withPolicies(warned, catalog, environment), environment)
     return await withWidenedQueries(checked, catalog, environment)
   } catch (error) {
     if (error instanceof SqlError) error.at ??= statement.at
@@ -131,9 +132,12 @@ function planDropType(
 }
 
 function planControlQuery(
-  { action, query: name }: StatementOf<'controlQuery'>,
+  statement: StatementOf<'controlQuery'>,
   catalog: Catalog,
-): StatementPlan {
+  environment: Environment,
+): StatementPlan | Promise<StatementPlan> {
+  if (statement.properties?.length) return planResume(statement, catalog, environment)
+  const { action, query: name } = statement
   const named = name && findQuery(catalog, name)
   if (named !== undefined && named.sink === undefined && action === 'TERMINATE') {
     const hint = 'It ends when its table is dropped.'

@@ -4,6 +4,7 @@ import type { Source } from '../catalog/source.ts'
 import type { FunctionRegistry } from '../functions/definition.ts'
 
 export interface TopicInfo {
+  readonly id?: string
   readonly partitions: number
   readonly replicas: number
 }
@@ -81,6 +82,7 @@ export interface StatementPlan {
   /** The ids of the queries whose columns the command widens. */
   readonly widenedQueries?: readonly string[]
   readonly createTopic?: NewTopic | undefined
+  readonly createDeadLetterTopic?: NewTopic | undefined
   readonly registerSchemas?: readonly NewSchema[]
   readonly deleteTopic?: string | undefined
   readonly deleteSubjects?: readonly string[]

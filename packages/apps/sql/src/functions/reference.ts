@@ -43,8 +43,8 @@ const introduction = `# SQL functions
 
 Names follow ksqlDB, and behavior the [semantics](SQL.md#semantics) of the statement.
 Unless its description says otherwise, a scalar function returns
-NULL if an argument is NULL, and an aggregate ignores NULLs. A scalar function that fails for a row
-returns NULL and writes to the processing log.
+NULL if an argument is NULL, and an aggregate ignores NULLs. If a function fails for a row, the query's
+[failure policy](SQL.md#records-that-fail) applies.
 
 - Numeric arguments widen from INTEGER to BIGINT, DECIMAL and DOUBLE. Single letters stand for any
   type, and \`...\` for zero or more arguments.

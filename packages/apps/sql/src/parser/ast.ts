@@ -332,7 +332,11 @@ interface Statements {
   createType: { name: Name; type: TypeSyntax; ifNotExists: boolean }
   dropType: { name: Name; ifExists: boolean }
   /** `query` is undefined for `ALL`. */
-  controlQuery: { action: 'TERMINATE' | 'PAUSE' | 'RESUME'; query: Name | undefined }
+  controlQuery: {
+    action: 'TERMINATE' | 'PAUSE' | 'RESUME'
+    query: Name | undefined
+    properties?: readonly Property[]
+  }
   show: { listing: Listing; scope: 'ALL' | 'SOURCE' | 'SINK' | undefined; extended: boolean }
   describeSource: { source: Name; extended: boolean }
   describeSources: { sourceKind: SourceKind; extended: boolean }

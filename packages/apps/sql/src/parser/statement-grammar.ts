@@ -36,6 +36,7 @@ export class StatementGrammar extends QueryGrammar {
       kind: 'controlQuery',
       action,
       query: this.SUBRULE(this.queryOrAll),
+      ...(action === 'RESUME' && { properties: this.SUBRULE(this.properties) }),
     })
     const assignment = (name: string) => ({ name, value: this.words('=') && this.text() })
     const command = () =>

@@ -75,7 +75,7 @@ export function permissionsOf(plan: StatementPlan, catalog: Catalog): TopicPermi
       ...queries.flatMap(({ sink }) => sink?.topic ?? []),
       ...lateTopics,
     ],
-    CREATE: createTopic === undefined ? [] : [createTopic.name],
+    CREATE: [createTopic, plan.createDeadLetterTopic].flatMap((topic) => topic?.name ?? []),
     DELETE: deleteTopic === undefined ? [] : [deleteTopic],
   }
 }

@@ -6,16 +6,19 @@ import type { Source } from '../catalog/source.ts'
 import type { Backend } from './backend.ts'
 import type { Notice } from './query-report.ts'
 
-/** A notice can quote a record, so the caller must be allowed to read the query's sources. */
-export async function readableNotices(
-  caller: Caller,
-  { sources }: PersistentQuery,
-  notices: readonly Notice[],
-): Promise<readonly Notice[]> {
-  if (notices.length === 0) return notices
+/** A notice or an error can quote a record, so only such a caller may see it. */
+export async function mayReadSources(caller: Caller, { sources }: PersistentQuery) {
   const topics = sources.map(({ topic }) => topic)
   const allowed = await caller.allowedTopics('READ', topics)
-  return topics.every((topic) => allowed.has(topic)) ? notices : []
+  return topics.every((topic) => allowed.has(topic))
+}
+
+export async function readableNotices(
+  caller: Caller,
+  query: PersistentQuery,
+  notices: readonly Notice[],
+): Promise<readonly Notice[]> {
+  return notices.length === 0 || (await mayReadSources(caller, query)) ? notices : []
 }
 
 /** The notices of the queries that compute `sources`, directly or through each other. */

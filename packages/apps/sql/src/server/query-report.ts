@@ -55,6 +55,7 @@ export class Reporter {
   readonly #latest = new Map<string, { entry: ProcessingLogEntry; count: number; time: number }>()
 
   add(entry: ProcessingLogEntry, time: number): void {
+    if (entry.stops) return
     const kind = kindOf(entry)
     const isCounted = kind in nouns
     // Each task has its own warnings, which differ only in a time or an offset.

@@ -8,6 +8,7 @@ import {
 import type { StatementOf } from '../parser/ast.ts'
 import { parseStatement } from '../parser/parse.ts'
 import { type Backend, openBackend } from './backend.ts'
+import { removeLateTopics } from './cluster/late-topics.ts'
 import type { QuerySummary } from './cluster/query-summary.ts'
 import { aliases, sqlKeys } from './config.ts'
 import { addQueryRoutes } from './http/query-routes.ts'
@@ -50,6 +51,7 @@ export const sqlServer = defineService({
         return new Set(log.applications.values())
       })
       .catch((err) => logger.warn('query-cleanup-failed', { err }))
+    void removeLateTopics(context, log)
     return { isReady: () => log.isHealthy }
   },
 })

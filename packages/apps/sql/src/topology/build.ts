@@ -27,6 +27,7 @@ import {
   type Table,
 } from './runtime.ts'
 import { buildSessions } from './sessions.ts'
+import { isOfResult } from './skips.ts'
 import { type KeyedRecord, type Origin, rowBuilder, timestampReader } from './source-rows.ts'
 import { buildUpdatingJoin } from './updating-join.ts'
 import { buildRetime, buildWindowResults, buildWindows } from './windows.ts'
@@ -184,7 +185,7 @@ function buildSourceTable(step: SourceStep, context: BuildContext): Table {
   const store = step.isStored ? name : undefined
   const serdes = stateSerdes(step)
   // A cache forwards a row after its input record has been processed. If the row then failed, that
-  // record could no longer be written to the dead-letter topic.
-  const caching = failurePolicyOf(context) !== 'dead-letter'
+  // record could no longer be skipped, or written to the dead-letter topic.
+  const caching = failurePolicyOf(context) !== 'dead-letter' && !context.skips?.some(isOfResult)
   return rows.toTable({ ...serdes, name, store, caching, immutableValues: true })
 }

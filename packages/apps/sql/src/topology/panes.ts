@@ -34,7 +34,7 @@ export function combinedRows(
   rows: KStream<Key | null, Row>,
   { initial, add, stateTypes }: Fold,
   windows: WindowOptions | undefined,
-  { queriedStore, maySkipUpdates }: BuildContext,
+  { queriedStore, maySkipUpdates, combinesLateRows }: BuildContext,
 ): typeof rows {
   const { name, calls } = step
   const isFinal = windows?.emit === 'onWindowClose'
@@ -48,6 +48,7 @@ export function combinedRows(
     name,
     windows,
     isFinal,
+    combinesLateRecords: combinesLateRows,
     keySerde: bareKeySerde(step.key),
     aggregateBytes: stateBytes * calls.length,
     initial,

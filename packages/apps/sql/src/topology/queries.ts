@@ -82,7 +82,7 @@ const resultStore = 'result'
 
 function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): BuildContext {
   const tasks: BuildContext['tasks'] = new Set()
-  const { registry, createdAt } = runtime
+  const { registry, createdAt, skips, combinesLateRows } = runtime
   const skip = (message: string) => {
     if (failurePolicyOf(runtime) !== 'skip') throw new RecordError(message)
     runtime.log({ stage: 'process', message, position: positionIn(tasks) })
@@ -91,6 +91,8 @@ function contextOf(root: ProjectStep, runtime: Runtime, isOrdered = false): Buil
     ...evaluationContext(runtime, tasks),
     registry,
     createdAt,
+    skips,
+    combinesLateRows,
     tasks,
     sortedSteps: sortedStepsOf(root, root.isTable && isOrdered),
     versionedSteps: new Set(versionedStepsOf(root)),

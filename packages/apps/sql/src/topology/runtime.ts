@@ -23,6 +23,7 @@ import type { Positions } from '../plan/used-columns.ts'
 import { semanticsOf } from '../semantics.ts'
 import type { Row } from '../types/value.ts'
 import { failurePolicyOf, isOutage, RecordError } from './failure-policy.ts'
+import { isSkipped } from './skips.ts'
 import type { KeyedRecord, Origin } from './source-rows.ts'
 
 export interface ProcessingLogEntry {
@@ -37,6 +38,8 @@ export interface ProcessingLogEntry {
   readonly position: RecordPosition | undefined
   /** The number of rows, if several had been combined. */
   readonly count?: number | undefined
+  /** Whether the query stops at the record, instead of skipping it. */
+  readonly stops?: boolean
 }
 
 export interface Runtime extends Omit<EvaluationContext, 'onError' | 'warn' | 'cutsResults'> {
@@ -45,6 +48,10 @@ export interface Runtime extends Omit<EvaluationContext, 'onError' | 'warn' | 'c
   /** Those of a stored query. Default: `currentDecisions`. */
   readonly decisions?: Decisions | undefined
   readonly registry?: SchemaRegistryClient | undefined
+  /** The ids of the failures that the query passes under any policy. See skips.ts. */
+  readonly skips?: readonly string[] | undefined
+  /** Whether rows may be pre-aggregated although a topic keeps the late ones. */
+  readonly combinesLateRows?: boolean | undefined
   log(entry: ProcessingLogEntry): void
 }
 
@@ -56,7 +63,9 @@ interface TaskContext {
 }
 
 /** What the steps of one topology share. */
-export interface BuildContext extends EvaluationContext, Pick<Runtime, 'registry' | 'createdAt'> {
+export interface BuildContext
+  extends EvaluationContext,
+    Pick<Runtime, 'registry' | 'createdAt' | 'skips' | 'combinesLateRows'> {
   readonly decisions: Decisions
   readonly builder: StreamsBuilder
   /**
@@ -145,11 +154,14 @@ export function evaluationContext(
  * fails the query instead, because skipping would lose valid records.
  */
 export function errorHandler(runtime: Runtime): (error: ProcessingError) => 'continue' | 'fail' {
-  const decision = failurePolicyOf(runtime) === 'stop' ? 'fail' : 'continue'
-  return ({ stage, message, cause, topic, partition, offset }) => {
+  const { skips = [] } = runtime
+  const isStrict = failurePolicyOf(runtime) === 'stop'
+  return (error) => {
+    const { stage, message, cause, topic, partition, offset } = error
     if (isOutage(cause)) return 'fail'
-    runtime.log({ stage, message, position: { topic, partition, offset } })
-    return decision
+    const stops = isStrict && !isSkipped(error, skips)
+    runtime.log({ stage, message, position: { topic, partition, offset }, ...(stops && { stops }) })
+    return stops ? 'fail' : 'continue'
   }
 }
 

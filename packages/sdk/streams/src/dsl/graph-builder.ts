@@ -181,7 +181,7 @@ export function releaseStep(
     timestamp,
     headers: [],
   })
-  return { position, timestamp, payload, run }
+  return { position, timestamp, payload, isResult: true, run }
 }
 
 export { continuationOf } from '../processor/step-runner.ts'

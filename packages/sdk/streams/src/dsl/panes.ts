@@ -38,6 +38,8 @@ export interface PaneOptions<K = unknown, V = unknown, A = unknown> {
   readonly windows: PaneWindows | undefined
   /** Whether that aggregation emits on close. Otherwise it must emit through its cache. */
   readonly isFinal: boolean
+  /** Whether the topic for late records may get a partial aggregate in place of its records. */
+  readonly combinesLateRecords?: boolean | undefined
   readonly keySerde: Serde<K>
   /** The estimated heap cost of an aggregate, which must not grow with its records. */
   readonly aggregateBytes: number
@@ -207,11 +209,13 @@ class PaneBuffer implements Processor, UpdateBuffer {
   }
 }
 
-function mayCombine({ time, task }: NodeContext, { windows, isFinal }: PaneOptions): boolean {
+function mayCombine({ time, task }: NodeContext, options: PaneOptions): boolean {
+  const { windows, isFinal, combinesLateRecords } = options
   if (!isFinal && task.options.caching === false) return false
   // Without a watermark, the order of records decides which are late. A topic for late records
   // needs each of them, and only the next task knows for certain which they are.
-  return windows === undefined || (time !== undefined && task.options.lateRecordTopic === undefined)
+  const needsEach = task.options.lateRecordTopic !== undefined && !combinesLateRecords
+  return windows === undefined || (time !== undefined && !needsEach)
 }
 
 /**

@@ -331,7 +331,8 @@ function resultStep<K, V>(
     timestamp,
     headers: [],
   })
-  return { position: context.recordMetadata, timestamp, payload, run: () => context.emit(record) }
+  const run = () => context.emit(record)
+  return { position: context.recordMetadata, timestamp, payload, isResult: true, run }
 }
 
 /** Gives each record a timestamp that is at most `delayMs` before its own, and keeps watermarks. */

@@ -1,11 +1,11 @@
 import { isAssertionFailure } from '@naru/base'
 import { GapError } from '@naru/client'
 import {
-  ProcessingError,
   type ProcessingStage,
   type RecordPosition,
   RejectedWriteError,
   StateStoreError,
+  StepError,
 } from '../errors.ts'
 import type { Binary } from '../state/binary.ts'
 import type { Journal } from '../state/codec.ts'
@@ -28,6 +28,8 @@ export interface Step {
   readonly time?: number
   /** What goes to the dead-letter topic on failure. */
   readonly payload?: (() => Omit<InputRecord, 'offset'>) | undefined
+  /** Whether `payload` is a result that the step releases from state, rather than its input. */
+  readonly isResult?: boolean | undefined
   run(): void
 }
 
@@ -265,6 +267,8 @@ export class StepRunner implements Journal {
     const isFatal = thrown instanceof StateStoreError || isAssertionFailure(thrown)
     if (isFatal || !step.position || !step.payload) throw thrown
     const error = errorOf(thrown, step.position)
+    error.isSkippable = this.#isSkippable
+    if (step.isResult) error.result = step.payload()
     if (!this.#isSkippable && this.maySkip)
       error.message += '. Skipping it would corrupt the aggregate of a table'
     const { deadLetterTopic, onError, collector, clock } = this.#options
@@ -288,6 +292,7 @@ export function continuationOf(step: Step, run: () => void): Step {
     position: step.position,
     timestamp: step.timestamp,
     payload: step.payload?.bind(step),
+    isResult: step.isResult,
     run,
   }
 }
@@ -308,11 +313,10 @@ function* continuations<T>(step: Step, iterator: Iterator<T>, run: (item: T) => 
   }
 }
 
-function errorOf(thrown: unknown, position: RecordPosition): ProcessingError {
-  if (thrown instanceof SerdeFailure)
-    return new ProcessingError(thrown.stage, position, thrown.cause)
+function errorOf(thrown: unknown, position: RecordPosition): StepError {
+  if (thrown instanceof SerdeFailure) return new StepError(thrown.stage, position, thrown.cause)
   const stage = thrown instanceof RejectedWriteError ? 'write' : 'process'
-  return new ProcessingError(stage, position, thrown)
+  return new StepError(stage, position, thrown)
 }
 
 /** Rejects the result of an async callback, whose work would escape ordering and commits. */

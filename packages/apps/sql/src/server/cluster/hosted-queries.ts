@@ -9,10 +9,13 @@ import type { KafkaStreams, StreamsState, TaskStatus } from '@naru/streams'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
 import type { Upstream } from '../../catalog/upstream.ts'
 import { type CompiledQuery, compilePersistentQuery } from '../../engine/compile-query.ts'
+import { lateTopicKey, namedLateTopicOf } from '../../engine/side-topics.ts'
+import { topicOfSkip } from '../../topology/skips.ts'
 import { storedProperties } from '../config.ts'
 import { mergeReports, type Report, type Reporter } from '../query-report.ts'
 import type { Call } from '../threads/channel.ts'
 import type { Executor } from '../threads/executor.ts'
+import { createLateTopic, lateTopicOf } from './late-topics.ts'
 import { PauseGate, type PauseState, pauseStateOf } from './pause-gate.ts'
 import { type QuerySummary, type Summarizer, summarizerOf } from './query-summary.ts'
 import { type Application, createStreams, silenceWarning } from './streams.ts'
@@ -71,9 +74,17 @@ export async function runPersistent(
 ): Promise<void> {
   const environment = runtime(query.id, query.properties)
   const { reporter } = environment
-  const compiled = compilePersistentQuery(query, environment)
-  const properties = storedProperties(context.config, query.properties)
   using inputs = followUpstream(application.applicationId, upstream)
+  const compiled = compilePersistentQuery(
+    { ...query, skips: await currentSkips(context, query) },
+    { ...environment, combinesLateRows: !namedLateTopicOf(query) },
+  )
+  await createLateTopic(context, query)
+  const lateTopic = lateTopicOf(context.config, query)
+  const properties = {
+    ...storedProperties(context.config, query.properties),
+    [lateTopicKey]: lateTopic ?? '',
+  }
   const streams = createStreams(
     context,
     {
@@ -87,7 +98,7 @@ export async function runPersistent(
   )
   const gate = new PauseGate(streams, pauseStateOf(query))
   const summarize = summarizerOf(
-    { root: compiled.root, sources: query.sources },
+    { root: compiled.root, sources: query.sources, lateTopic },
     streams,
     inputs.has,
   )
@@ -124,6 +135,14 @@ export async function runPersistent(
     hostedQueries.delete(application.applicationId)
   }
   if (failures.length > 0) throw failures[0]
+}
+
+/** Leaves out the skips whose topics have been created again. */
+async function currentSkips({ client }: Executor['context'], { skips = [] }: PersistentQuery) {
+  const topicIds = new Map<string | undefined, string | undefined>()
+  for (const topic of new Set(skips.map(({ id }) => topicOfSkip(id) as string)))
+    topicIds.set(topic, (await client.admin.findTopic(topic))?.topicId)
+  return skips.filter(({ id, topicId }) => !topicId || topicId === topicIds.get(topicOfSkip(id)))
 }
 
 function stallOf({ stall }: KafkaStreams): string | undefined {

@@ -2,6 +2,7 @@ import type { PersistentQuery } from '../../catalog/catalog.ts'
 import { type Upstream, upstreamOf } from '../../catalog/upstream.ts'
 import type { CommandLog } from './command-log.ts'
 import { DrainExpiry } from './drains.ts'
+import { removeLateTopics } from './late-topics.ts'
 import { QueryRunner, type RunnerDependencies } from './query-runner.ts'
 
 /** Keeps a runner for each query of the catalog. Streams divides the tasks among the servers. */
@@ -50,8 +51,14 @@ export class PersistentQueries implements AsyncDisposable {
     }
     for (const [id, query] of catalog.queries) {
       const runner = this.runners.get(id)
-      const definitionOf = ({ statement, properties, sources, sink, writesVersions } = query) =>
-        JSON.stringify([statement, properties, sources, sink, writesVersions])
+      const definitionOf = ({
+        statement,
+        properties,
+        sources,
+        sink,
+        writesVersions,
+        skips,
+      } = query) => JSON.stringify([statement, properties, sources, sink, writesVersions, skips])
       if (runner?.query === query) continue
       // Any command for a halted query, such as RESUME, gives it another try.
       if (runner?.isHalted === false && definitionOf(runner.query) === definitionOf(query)) {
@@ -80,6 +87,10 @@ export class PersistentQueries implements AsyncDisposable {
     const removal = runner
       .stop()
       .then(() => this.#dependencies.applications.remove(runner.applicationId))
+      .then(async () => {
+        if (runner.query.lateTopicName)
+          await removeLateTopics(this.#dependencies.context, this.#log)
+      })
       .finally(() => this.#removals.get(id) === removal && this.#removals.delete(id))
     this.#removals.set(id, removal)
   }

@@ -4,6 +4,7 @@ import { isAssertionFailure, sleep } from '@naru/base'
 import { HttpError } from '@naru/service-kit'
 import type { PersistentQuery } from '../../catalog/catalog.ts'
 import type { Upstream } from '../../catalog/upstream.ts'
+import { statementsAfter } from '../../engine/resume.ts'
 import type { SqlContext } from '../config.ts'
 import type { ProcessingLog } from '../processing-log.ts'
 import {
@@ -55,6 +56,7 @@ export class QueryRunner {
   #isServing = false
   #hasFailed = false
   #isHalted = false
+  #quotesRecord = false
   #stall: string | undefined
   readonly #dependencies: RunnerDependencies
   readonly #stopping = new AbortController()
@@ -85,6 +87,13 @@ export class QueryRunner {
   /** Whether the query has failed, and will not restart by itself. */
   get isHalted(): boolean {
     return this.#isHalted
+  }
+
+  /** `errors`, for a caller who may not read the query's sources. */
+  get publicErrors(): QueryRunner['errors'] {
+    if (!this.#quotesRecord) return this.errors
+    const errorMessage = `A record could not be processed. EXPLAIN ${this.#query.id} shows the reason, and how to continue, to those who may read its sources`
+    return this.errors.map(({ timestamp }) => ({ errorMessage, timestamp }))
   }
 
   /** The thread that has the query's stores, if they can be read. */
@@ -134,7 +143,7 @@ export class QueryRunner {
         clock.monotonic() > deadline
       ) {
         const reason = this.#hasFailed
-          ? `has failed: ${this.errors.at(-1)?.errorMessage}`
+          ? `has failed: ${this.publicErrors.at(-1)?.errorMessage}`
           : 'is not running'
         throw new HttpError(50300, `Query ${this.#query.id} ${reason}`)
       }
@@ -229,11 +238,14 @@ export class QueryRunner {
 
   #fail(err: unknown): void {
     const { context, processingLog } = this.#dependencies
-    const { message, record } = err as RemoteError
+    const { message, record, remedy } = err as RemoteError
     const { id: queryId } = this.#query
     context.logger.error('query-failed', { queryId, err })
     this.#hasFailed = true
-    this.#addError(message)
+    // The message can quote a record, whose lines must not pass for statements.
+    const line = message.replace(/\r?\n/g, '\\n')
+    this.#addError(remedy ? `${line}. ${statementsAfter(queryId, remedy)}` : message)
+    this.#quotesRecord ||= record !== undefined || remedy !== undefined
     this.#isHalted =
       record !== undefined || err instanceof QueryLimitError || isAssertionFailure(err)
     if (err instanceof QueryLimitError)

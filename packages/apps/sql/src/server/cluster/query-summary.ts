@@ -12,9 +12,15 @@ export interface QuerySummary extends QueryProgress, RowCounts {
 
 export type Summarizer = (tasks: readonly TaskStatus[], report: Report) => QuerySummary
 
+interface Summarized {
+  readonly root: Step
+  readonly sources: readonly Source[]
+  readonly lateTopic?: string | undefined
+}
+
 /** @param hasUpstream Whether another query writes a topic. */
 export function summarizerOf(
-  { root, sources }: { readonly root: Step; readonly sources: readonly Source[] },
+  { root, sources, lateTopic }: Summarized,
   streams: Pick<KafkaStreams, 'taskCount'>,
   hasUpstream: (topic: string) => boolean,
 ): Summarizer {
@@ -29,7 +35,12 @@ export function summarizerOf(
     const progress = progressOf(tasks, streams.taskCount, inputs)
     const message = describeWait(progress, holdsResults) ?? describeBacklog(tasks)
     const wait = message === undefined ? [] : [{ subject: 'wait', message, isHint: true }]
-    return { ...progress, ...countsOf(report), notices: [...noticesOf(report), ...wait] }
+    const notices = noticesOf(report).map((notice) =>
+      lateTopic && notice.subject === 'lateRecords'
+        ? { ...notice, message: `${notice.message}. Late rows are kept in the topic ${lateTopic}` }
+        : notice,
+    )
+    return { ...progress, ...countsOf(report), notices: [...notices, ...wait] }
   }
 }
 

@@ -1,14 +1,15 @@
 import { type HttpReply, type Static, StreamedResponse } from '@naru/service-kit'
 import type { Statement } from '../../parser/ast.ts'
 import { onlyStatement } from '../../parser/parse.ts'
+import { failurePolicyKey } from '../../topology/failure-policy.ts'
 import type { Backend } from '../backend.ts'
 import { withNotices } from '../queries/notices.ts'
 import { QueryRequest } from '../queries/query-request.ts'
 import { tryLookup } from '../queries/start-lookup.ts'
 import { runQuery } from '../queries/start-query.ts'
 import { Session } from '../session.ts'
-import { QueryLimitError } from '../threads/errors.ts'
-import { errorBody, statusOf } from './error-body.ts'
+import { QueryLimitError, type RemoteError } from '../threads/errors.ts'
+import { type ErrorBody, errorBody, statusOf } from './error-body.ts'
 import type { queryStreamRequest } from './requests.ts'
 import { resultFormats } from './result-writer.ts'
 
@@ -69,7 +70,7 @@ async function streamResponse(
     if (controller.signal.reason instanceof Error) throw controller.signal.reason
     response.end(text)
   } catch (error) {
-    const body = errorBody(error, sql, statement?.text, logger)
+    const body = withSkipHint(errorBody(error, sql, statement?.text, logger), error)
     audit.rejection(reply.request, statusOf(body), body.message)
     if (error instanceof QueryLimitError) {
       const entry = { stage: 'process', message: error.message, position: error.record } as const
@@ -82,4 +83,11 @@ async function streamResponse(
   } finally {
     end()
   }
+}
+
+function withSkipHint(body: ErrorBody, error: unknown): ErrorBody {
+  const { record, remedy } = error as RemoteError
+  if (error instanceof QueryLimitError || (record ?? remedy) === undefined) return body
+  const hint = `To skip what fails, first run SET '${failurePolicyKey}' = 'skip';`
+  return { ...body, message: `${body.message}\nHint: ${hint}` }
 }

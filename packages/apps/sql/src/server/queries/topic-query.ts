@@ -57,7 +57,15 @@ export async function queryTopic(
       for (const record of records) {
         const { offset } = record
         const sent = offset === start?.offset ? start.rows : 0
-        for (const [index, values] of (await rowsOf(partition, record)).entries()) {
+        let results: ResultRow['values'][]
+        try {
+          results = await rowsOf(partition, record)
+        } catch (error) {
+          // The rows before the record may reach the LIMIT.
+          yield rows
+          throw error
+        }
+        for (const [index, values] of results.entries()) {
           const cursor = { partition, offset, rows: index + 1 }
           if (index >= sent) rows.push({ values, isTombstone: false, cursor })
         }

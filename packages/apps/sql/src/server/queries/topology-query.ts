@@ -3,6 +3,7 @@
 import { addAbortListener } from 'node:events'
 import { GapError, NaruError } from '@naru/client'
 import { HttpError } from '@naru/service-kit/thread'
+import { ProcessingError } from '@naru/streams'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { Upstream } from '../../catalog/upstream.ts'
 import { compilePushQuery } from '../../engine/compile-query.ts'
@@ -50,7 +51,8 @@ export async function queryTopology(
   let failure: Error | undefined
   let wake = () => {}
   const fail = (error: unknown) => {
-    const isDescribed = NaruError.is(error) || error instanceof HttpError
+    const isDescribed =
+      NaruError.is(error) || error instanceof HttpError || error instanceof ProcessingError
     failure ??= isDescribed ? error : new HttpError(50000, (error as Error).message)
     wake()
   }
@@ -91,6 +93,8 @@ export async function queryTopology(
   using _listener = addAbortListener(call.signal, () => wake())
   const batches = async function* (): AsyncGenerator<ResultRow[]> {
     while (!call.signal.aborted) {
+      // The rows before a record that fails may reach the LIMIT.
+      if (failure instanceof ProcessingError) yield rows
       if (failure !== undefined) throw failure
       if (rows.length === 0) await new Promise<void>((resolve) => (wake = resolve))
       const batch = rows

@@ -9,7 +9,6 @@ import {
 import type { Column, Source } from '../../catalog/source.ts'
 import type { View } from '../../catalog/views.ts'
 import { compilePersistentQuery } from '../../engine/compile-query.ts'
-import { lateTopicOf } from '../../engine/side-topics.ts'
 import { planIfSupported } from '../../engine/stored-query.ts'
 import { SqlError } from '../../errors.ts'
 import type { StatementOf } from '../../parser/ast.ts'
@@ -22,7 +21,8 @@ import {
 } from '../../topology/failure-policy.ts'
 import type { Field, SqlType } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
-import { readableNotices } from '../persistent-notices.ts'
+import { lateTopicOf } from '../cluster/late-topics.ts'
+import { mayReadSources } from '../persistent-notices.ts'
 import type { Session } from '../session.ts'
 import { runStatementJob } from './planning.ts'
 
@@ -52,11 +52,9 @@ function fieldOf({ name, type, role = 'value', header }: Field & Partial<Column>
 }
 
 /** The state is that on this server. */
-export function summarizeQuery(
-  { persistent, log }: Backend,
-  { id, statement, sources, sink, properties }: PersistentQuery,
-) {
-  const { state = 'RUNNING', errors = [] } = persistent.runners.get(id) ?? {}
+export function summarizeQuery({ context, persistent, log }: Backend, query: PersistentQuery) {
+  const { id, statement, sources, sink, properties } = query
+  const { state = 'RUNNING', publicErrors: errors = [] } = persistent.runners.get(id) ?? {}
   return {
     id,
     queryString: statement,
@@ -65,7 +63,7 @@ export function summarizeQuery(
     sinkKafkaTopics: sink ? [sink.topic] : [],
     sourceKafkaTopics: [...new Set(sources.map(({ topic }) => topic))],
     deadLetterTopic: deadLetterTopicOf(properties),
-    lateRowsTopic: lateTopicOf(properties) || undefined,
+    lateRowsTopic: lateTopicOf(context.config, query),
     consumerGroupId: log.applications.get(id),
     queryType: 'PERSISTENT',
     state,
@@ -74,16 +72,25 @@ export function summarizeQuery(
   }
 }
 
-/** The watermark, the row counts and the notices of a query on all servers. */
+/**
+ * The watermark, the row counts and the notices of a query on all servers. If the caller may read
+ * its sources, also its errors in full, under the name that they have in an `extended` description.
+ */
 export async function progressFor(
   { persistent }: Backend,
   query: PersistentQuery,
   { caller }: Session,
+  extended: boolean,
 ) {
-  const progress = await persistent.runners.get(query.id)?.progress()
-  return (
-    progress && { ...progress, notices: await readableNotices(caller, query, progress.notices) }
-  )
+  const runner = persistent.runners.get(query.id)
+  if (runner === undefined) return undefined
+  const progress = await runner.progress()
+  const { errors, state } = runner
+  const quotesRecords = errors.length > 0 || Boolean(progress?.notices.length)
+  if (quotesRecords && !(await mayReadSources(caller, query)))
+    return progress && { ...progress, notices: [] }
+  const error = state === 'ERROR' ? errors.at(-1)?.errorMessage : undefined
+  return { ...progress, ...(extended ? { queryErrors: errors } : { error }) }
 }
 
 export async function describeSource(backend: Backend, source: Source, extended: boolean) {
@@ -194,7 +201,9 @@ export function describeQuery(backend: Backend, query: PersistentQuery) {
     ),
     state: runner?.state ?? null,
     consumerGroupId: runner?.applicationId,
-    queryErrors: runner?.errors ?? [],
+    deadLetterTopic: deadLetterTopicOf(properties),
+    lateRowsTopic: lateTopicOf(backend.context.config, query),
+    queryErrors: runner?.publicErrors ?? [],
     tasksMetadata: (runner?.tasks ?? []).map(({ id: taskId, ...task }) => ({
       taskId,
       ...task,
@@ -210,7 +219,10 @@ export async function explainStatement(
   const { catalog } = backend.log
   if (explained.kind === 'explainQuery') {
     const running = findQuery(catalog, explained.query)
-    return { ...describeQuery(backend, running), ...(await progressFor(backend, running, session)) }
+    return {
+      ...describeQuery(backend, running),
+      ...(await progressFor(backend, running, session, true)),
+    }
   }
   const { kind } = explained.statement
   if (kind === 'select') {

@@ -38,7 +38,8 @@ export function callerEnvironment(
     // Derived topics inherit the factor, so the replicas that a reassignment adds must not count.
     const [{ partitions } = topic] = await admin.partitions.withAdding([topic])
     const [first] = partitions
-    return { partitions: partitions.length, replicas: first ? replicationFactorOf(first) : 1 }
+    const replicas = first ? replicationFactorOf(first) : 1
+    return { id: topic.topicId, partitions: partitions.length, replicas }
   }
   const hasRecords = async (name: string) => {
     const { client } = context

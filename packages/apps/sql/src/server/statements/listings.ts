@@ -175,7 +175,7 @@ async function listQueries(backend: Backend, extended: boolean, session: Session
   const described = await Promise.all(
     persistent.map(async (query) => ({
       ...describe(backend, query),
-      ...(await progressFor(backend, query, session)),
+      ...(await progressFor(backend, query, session, extended)),
     })),
   )
   if (extended) return { '@type': 'query_descriptions', queryDescriptions: described }

@@ -5,6 +5,7 @@ import { checkUnprotected } from '@naru/client/internal'
 import { SchemaRegistryError } from '@naru/serdes'
 import { topicOfSubject } from '@naru/service-kit'
 import type { StatementPlan } from '../../engine/plan.ts'
+import { deadLetterTopicOf } from '../../topology/failure-policy.ts'
 import type { Backend } from '../backend.ts'
 import type { Session } from '../session.ts'
 import { environmentOf } from './planning.ts'
@@ -30,7 +31,7 @@ export async function authorizeAliases(
 /** Returns false if the topic has been created since the statement was planned. */
 export async function createData(
   { context, registry, log }: Backend,
-  { createTopic: topic, registerSchemas = [] }: StatementPlan,
+  { createTopic, createDeadLetterTopic, registerSchemas = [] }: StatementPlan,
   { caller }: Session,
   onFailure: (undo: () => Promise<unknown>) => void,
 ): Promise<boolean> {
@@ -39,9 +40,14 @@ export async function createData(
   const unlessUsed = (isUse: (topic: string) => boolean, undo: () => Promise<unknown>) =>
     onFailure(async () => {
       await log.catchUp()
-      if (!log.catalog.sources.values().some((source) => isUse(source.topic))) await undo()
+      const { sources, queries } = log.catalog
+      const isUsed =
+        sources.values().some(({ topic }) => isUse(topic)) ||
+        queries.values().some(({ properties }) => isUse(deadLetterTopicOf(properties) ?? ''))
+      if (!isUsed) await undo()
     })
-  if (topic !== undefined) {
+  for (const topic of [createTopic, createDeadLetterTopic]) {
+    if (topic === undefined) continue
     const { name, partitions, replicas = -1, configs } = topic
     try {
       // As the caller, whom the brokers then charge and name in their audit log.

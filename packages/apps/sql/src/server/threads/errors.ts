@@ -1,9 +1,11 @@
 import { AssertionError, isAssertionFailure } from '@naru/base'
-import { GapError } from '@naru/client'
 import { HttpError } from '@naru/service-kit/thread'
 import { ProcessingError, type RecordPosition } from '@naru/streams'
+import { StepError } from '@naru/streams/internal'
+import type { Remedy } from '../../engine/resume.ts'
 import { SqlError } from '../../errors.ts'
-import { isOutage } from '../../topology/failure-policy.ts'
+import { isOutage, RecordError } from '../../topology/failure-policy.ts'
+import { skipIdOf } from '../../topology/skips.ts'
 import { codeOf } from '../http/error-body.ts'
 
 /** The watchdog has stopped a query, which would exceed the limit again if it were restarted. */
@@ -53,17 +55,17 @@ export interface EncodedError {
   readonly isAssertion?: boolean
   /** The record at fault, at which the query would fail again if it were restarted. */
   readonly record?: RecordPosition | undefined
+  readonly remedy?: Remedy | undefined
 }
 
 /** An error of another thread. */
-export type RemoteError = Error & Pick<EncodedError, 'record'>
+export type RemoteError = Error & Pick<EncodedError, 'record' | 'remedy'>
 
-/** How SQL applies the remedy that an error of Streams names. */
-function withHint(error: Error): string {
-  const { message, cause } = error
-  if (error instanceof ProcessingError && cause instanceof GapError)
-    return `${message}: replace the query under the failure policy 'skip', or run \`naru group seek\` and RESUME`
-  return message
+function remedyOf(error: Error): Remedy | undefined {
+  if (error instanceof StepError && error.isSkippable)
+    return isOutage(error.cause) ? undefined : { skip: skipIdOf(error) }
+  const cause = error instanceof ProcessingError ? error.cause : error
+  return cause instanceof RecordError ? { skip: undefined } : undefined
 }
 
 export function encodeError(error: unknown): EncodedError {
@@ -76,18 +78,19 @@ export function encodeError(error: unknown): EncodedError {
       ? { topic: error.topic, partition: error.partition, offset: error.offset }
       : undefined
   return {
-    message: withHint(error),
+    message,
     stack,
     record,
+    remedy: remedyOf(error),
     errorCode: codeOf(error),
     isAssertion: isAssertionFailure(error),
   }
 }
 
 export function decodeError(encoded: EncodedError): RemoteError {
-  const { message, stack = message, sql, errorCode, record } = encoded
+  const { message, stack = message, sql, errorCode, record, remedy } = encoded
   if (sql !== undefined) return new SqlError(sql.code, message, sql)
   if (encoded.isAssertion) return Object.assign(new AssertionError(message), { stack })
   const error = errorCode === undefined ? new Error(message) : new HttpError(errorCode, message)
-  return Object.assign(error, { stack, record })
+  return Object.assign(error, { stack, record, remedy })
 }
