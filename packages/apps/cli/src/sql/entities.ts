@@ -210,8 +210,8 @@ function printMembers(members: readonly [string, unknown][], printer: ResultPrin
 }
 
 function formatType({ type, fields, memberSchema, parameters }: TypeDescription): string {
-  if (type === 'DECIMAL' && parameters)
-    return `DECIMAL(${parameters.precision}, ${parameters.scale})`
+  if (parameters)
+    return `${type}(${parameters.precision}${type === 'DECIMAL' ? `, ${parameters.scale}` : ''})`
   if (memberSchema) return `${type}<${type === 'MAP' ? 'STRING, ' : ''}${formatType(memberSchema)}>`
   if (!fields) return type
   return `STRUCT<${fields.map(({ name, schema }) => `${name} ${formatType(schema)}`).join(', ')}>`

@@ -19,7 +19,7 @@ import {
   deadLetterTopicOf,
   failurePolicyKey,
 } from '../../topology/failure-policy.ts'
-import type { Field, SqlType } from '../../types/sql-type.ts'
+import { type Field, hasTimePrecision, type SqlType, timePrecision } from '../../types/sql-type.ts'
 import type { Backend } from '../backend.ts'
 import { lateTopicOf } from '../cluster/late-topics.ts'
 import { mayReadSources } from '../persistent-notices.ts'
@@ -36,6 +36,7 @@ export function schemaOf(type: SqlType): object {
         : type.kind === 'MAP'
           ? schemaOf(type.value)
           : null,
+    ...(hasTimePrecision(type) && { parameters: { precision: timePrecision } }),
     ...(type.kind === 'DECIMAL' && {
       parameters: { precision: type.precision, scale: type.scale },
     }),
