@@ -142,6 +142,23 @@ it('fails for a header in another case', () => {
   expect(apply(headers('trace'))?.headers).toHaveLength(1)
 })
 
+it('searches each record of a schema whose text or map may have the field', () => {
+  const string = { type: 'string' } as const
+  const fields = [
+    { name: 'text', schema: string },
+    {
+      name: 'tags',
+      schema: { type: 'map', keys: string, values: string, optional: true } as const,
+    },
+  ]
+  const schema: DataSchema = { type: 'struct', fields }
+  const apply = chainOf(mask('ssn'))
+  const run = (text: string, tags: Value) => apply({ value: { schema, value: { text, tags } } })
+  expect(run('plain', null)?.value.value).toEqual({ text: 'plain', tags: null })
+  expectClosed(() => run(JSON.stringify({ ssn: secret }), null), 'text.ssn')
+  expectClosed(() => run('plain', { ssn: secret }), 'tags.ssn')
+})
+
 it('fails if Drop cannot drop', () => {
   const apply = chainOf({ type: 'Drop$Value', 'schema.behavior': 'validate' })
   expectClosed(() => apply({ value: { schema: { type: 'string' }, value: secret } }), 'optional')

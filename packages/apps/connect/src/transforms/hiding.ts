@@ -89,17 +89,22 @@ export function failingClosed(
   const isKnown = (column: Path) =>
     hidden.accountsFor(column) || removes?.(column[0] as string) === true
   const checkRenames = renameCheck(subject, paths, isKnown)
-  // A path that the schema has misses nothing, so most records need no check.
-  const absentFrom = memoize((schema: DataSchema) => {
+  const missedBy = (path: Path, value: Value) =>
+    hidden.exposedBy(path, removes ? withoutFields(value, removes) : value)
+  // Most records need no search: their schema has the path, or no name that resembles it.
+  const checksOf = memoize((schema: DataSchema) => {
     checkRenames(schema)
     const declares = (path: Path) => fieldsAt(schema, path.slice(0, -1)).includes(path.at(-1) ?? '')
-    return paths.filter((path) => !declares(path))
+    const absent = paths.filter((path) => !declares(path))
+    const doubtful = absent.filter((path) => missedBy(path, sampleOf(schema)) !== undefined)
+    return (value: Value) =>
+      absent.length > doubtful.length && hasUndeclaredNames(schema, value) ? absent : doubtful
   })
   return (data, record) => {
     const { schema, value } = data
     if (value === null) return data
-    for (const path of schema === null ? paths : absentFrom(schema)) {
-      const field = hidden.exposedBy(path, removes ? withoutFields(value, removes) : value)
+    for (const path of schema === null ? paths : checksOf(schema)(value)) {
+      const field = missedBy(path, value)
       if (field !== undefined) throw exposure(subject, path, field, record.topic)
     }
     for (const { path, twin } of twins) {
@@ -114,6 +119,21 @@ export function failingClosed(
       throw new ConnectError(`${subject} cannot hide ${nameOf(path)} in ${record.topic}: ${reason}`)
     }
   }
+}
+
+/** A value with every field that the schema's structs declare. */
+function sampleOf(schema: DataSchema): Value {
+  if (schema.type !== 'struct') return true
+  return Object.fromEntries(schema.fields.map((field) => [field.name, sampleOf(field.schema)]))
+}
+
+/** Whether a value may have names that `sampleOf` lacks: in a map, an array or JSON text. */
+function hasUndeclaredNames(schema: DataSchema, value: unknown): boolean {
+  if (typeof value === 'string') return value.includes('{')
+  if (typeof value !== 'object' || value === null) return false
+  if (schema.type !== 'struct') return schema.type === 'map' || schema.type === 'array'
+  const struct = value as Record<string, unknown>
+  return schema.fields.some((field) => hasUndeclaredNames(field.schema, struct[field.name]))
 }
 
 function withoutFields(value: Value, removes: (name: string) => boolean): Value {
