@@ -71,7 +71,7 @@ export class RecordPipeline {
 
   /**
    * Shows the transforms a record that an earlier run has passed, so that they notice if the next
-   * one has another name for a hidden field (renamed-fields.ts). It may have been skipped as invalid.
+   * one has another name for a hidden field (renamed-fields.ts). It may have been skipped.
    */
   async recall(record: ConsumedRecord): Promise<void> {
     try {

@@ -31,8 +31,8 @@ const marker = '__naru_probe'
 
 /**
  * Implements `SourceTaskContext.fieldVisibility`. It follows the value of a row's only column
- * through the steps that unwrap, flatten, rename and route. A step that rejects or drops the record,
- * as for lack of another column, is passed over.
+ * through the steps that unwrap, flatten, rename and route. A step that rejects or drops the
+ * record, as for lack of another column, is passed over.
  */
 export function visibilityTest(
   all: readonly TransformStep[],
