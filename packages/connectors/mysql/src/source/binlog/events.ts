@@ -61,10 +61,13 @@ export type BinlogEvent =
   | StatementEvent
   | RowsEvent
   | TableMapEvent
-  | ({
-      readonly header: EventHeader
-    } /** A file's header repeats the event before it, with the time of the file's creation. */ & (
-      | { readonly kind: 'rotate'; readonly next: FilePosition; readonly createdUs?: number }
+  | ({ readonly header: EventHeader } & (
+      | {
+          readonly kind: 'rotate'
+          readonly next: FilePosition
+          /** A file's header repeats the event before it, with the time of the file's creation. */
+          readonly createdUs?: number
+        }
       /** Starts every transaction. `gtid` is null if it is anonymous. */
       | {
           readonly kind: 'gtid'
