@@ -607,6 +607,33 @@ describe('SQL', () => {
     expect(await run('owner', 'DROP VIEW w; DROP VIEW pay;')).toBe(200)
   })
 
+  it("shows the reason of a stop only to the readers of the query's source", async () => {
+    const statements = (user: string, ksql: string) => call('sql', user, 'POST /ksql', { ksql })
+    await root.admin.acls.create([
+      allow('alice', 'DESCRIBE', 'TOPIC', 'wages'),
+      allow('alice', 'READ', 'TOPIC', 'bands'),
+      ...['wages', 'bands'].map((topic) => allow('bob', 'ALL', 'TOPIC', topic)),
+    ])
+    const { body } = await statements(
+      'bob',
+      `CREATE STREAM wages (v STRING) WITH (KAFKA_TOPIC='wages', PARTITIONS=1, VALUE_FORMAT='JSON');
+       INSERT INTO wages VALUES ('private');
+       CREATE TABLE bands WITH (KAFKA_TOPIC='bands') AS
+         SELECT CAST(v AS INT) AS band, COUNT(*) AS n FROM wages GROUP BY 1;`,
+    )
+    const { queryId } = body.at(-1).commandStatus
+    const listings = `SHOW QUERIES; SHOW QUERIES EXTENDED; EXPLAIN ${queryId}; DESCRIBE bands;`
+    const seenBy = async (user: string) => JSON.stringify(await statements(user, listings))
+    await expect.poll(() => seenBy('bob'), { timeout: 60_000 }).toContain("'private' is not")
+    const pull = await call('sql', 'alice', 'POST /query', { ksql: 'SELECT * FROM bands;' })
+    for (const text of [await seenBy('alice'), JSON.stringify(pull)]) {
+      expect(text).toContain('A record could not be processed')
+      expect(text).not.toContain('private')
+    }
+    const resume = `RESUME ${queryId} WITH (FAILURE_POLICY = 'dead-letter');`
+    expect([await run('bob', resume), await run('owner', resume)]).toEqual([403, 200])
+  })
+
   it('a batch query sees and reads a table only with the permissions of its user', async () => {
     const file = `${broker.pki.directory}/bob.properties`
     const trust = ['security.protocol=SASL_SSL', `ssl.truststore.location=${broker.pki.caFile}`]
