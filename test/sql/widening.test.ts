@@ -107,6 +107,16 @@ it('the target of INSERT INTO is widened before its source', async () => {
   expect(plan!.message).toBe('Stream created. Updated INSERTQUERY_0')
 })
 
+it('a sum that is cast or inserted keeps its type', async () => {
+  const engine = await TestEngine.of(`${sources('INT')}
+    CREATE SINK TABLE u (g INT PRIMARY KEY, a INT) WITH (KAFKA_TOPIC = 'u');
+    INSERT INTO u SELECT g, SUM(a) FROM s GROUP BY g;
+    CREATE TABLE out AS SELECT g, CAST(SUM(a) AS BIGINT) AS a FROM s GROUP BY g`)
+  await engine.execute(alter('BIGINT'))
+  const typeOf = (name: string) => engine.catalog.sources.get(name)?.columns.at(-1)?.type.kind
+  expect(['S', 'U', 'OUT'].map(typeOf)).toEqual(['BIGINT', 'INTEGER', 'BIGINT'])
+})
+
 it.each(['id TYPE BIGINT', 'a TYPE STRING', 'a TYPE DECIMAL(5, 0)'])(
   'a key does not widen, and nothing narrows: %s',
   async (change) => {

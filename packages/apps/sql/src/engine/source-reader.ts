@@ -38,7 +38,7 @@ export function sourceReader(source: Source, registry?: SchemaRegistryClient): S
   ]
   const positions = fields.map((field) => all.indexOf(field))
   const schema = toDataSchema(structOf(fields), undefined)
-  const write = writerOf(structOf(fields), schema)
+  const write = writerOf(structOf(fields), schema, source.valueFormat)
   const { keySerde, valueSerde } = sourceSerdes(source, registry)
   const timestampOf = timestampReader(source)
   const build = rowBuilder(source)

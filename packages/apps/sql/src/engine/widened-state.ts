@@ -15,6 +15,7 @@ import {
   type Step,
 } from '../plan/steps.ts'
 import { foldOf } from '../topology/aggregate.ts'
+import { narrowsExactly } from '../types/coercion.ts'
 import { numericKinds, type SqlType, sameType } from '../types/sql-type.ts'
 import { widensTo } from '../types/widening.ts'
 
@@ -90,6 +91,10 @@ function keepsMeaning(old: Typed, next: Typed, retracts: boolean): boolean {
     return keepsMeaning(oldOperand, next, retracts)
   if (next.kind === 'cast' && old.kind !== 'cast' && operand && widensTo(old.type, next.type))
     return keepsMeaning(old, operand, retracts)
+  // A conversion that never rounds, as of a sum to the column that it is inserted into.
+  const isExact = next.kind === 'cast' && operand && narrowsExactly(operand.type, next.type)
+  if (isExact && old.kind === 'cast' && oldOperand && sameType(old.type, next.type))
+    return keepsMeaning(oldOperand, operand, retracts)
   if (old.kind !== next.kind) return false
   if (!every(old.operands, next.operands, (a, b) => keepsMeaning(a, b, retracts))) return false
   if (every(old.operands, next.operands, (a, b) => sameType(a.type, b.type))) return true

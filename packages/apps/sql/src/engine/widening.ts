@@ -4,10 +4,12 @@
  * statement's command, so they take effect together. The statement is rejected if any query cannot
  * keep its state (widened-state.ts).
  */
+import { describe, type Typed, unwidened } from '../analyzer/typed.ts'
 import { applyCommand, type Catalog, type PersistentQuery } from '../catalog/catalog.ts'
 import { formatColumns, type Source, valueColumns } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
-import { type SqlType, sameType } from '../types/sql-type.ts'
+import { allSteps, type ProjectStep } from '../plan/steps.ts'
+import { formatType, type SqlType, sameType } from '../types/sql-type.ts'
 import { widensTo } from '../types/widening.ts'
 import { replan } from './compile-query.ts'
 import type { Environment, NewSchema, StatementPlan } from './plan.ts'
@@ -102,7 +104,8 @@ async function checkQuery(
 ): Promise<NewSchema[]> {
   const { functions } = environment
   const root = replan(query, functions)
-  const obstacle = obstacleToWidening(replan(original, functions), root, query)
+  const before = replan(original, functions)
+  const obstacle = obstacleToWidening(before, root, query) ?? narrowedColumn(before, root)
   if (obstacle !== undefined) throw new SqlError('INCOMPATIBLE_UPGRADE', obstacle)
   const { sink } = query
   if (sink === undefined || original.sink === undefined) return []
@@ -115,6 +118,18 @@ async function checkQuery(
   checkReplacement(original.sink, sink)
   checkFormats(sink)
   return schemasToRegister(sink, true, environment)
+}
+
+/**
+ * `INSERT INTO` may narrow a number, but would then stop at the first value that the column is
+ * widened for. A sum is exempt, because its type says little about its size.
+ */
+function narrowedColumn(before: ProjectStep, after: ProjectStep): string | undefined {
+  if (allSteps(after).some(({ kind }) => kind === 'aggregate')) return undefined
+  const narrows = (node: Typed | undefined) =>
+    node !== undefined && !widensTo(unwidened(node).type, node.type)
+  const column = after.columns.find((it, index) => narrows(it) && !narrows(before.columns[index]))
+  return column && `It would narrow ${describe(unwidened(column))} to ${formatType(column.type)}`
 }
 
 /** Names the query in an error, and drops the position, which is not in the user's statement. */

@@ -102,8 +102,8 @@ const remedyOf = ({ name, nullable }: Format) =>
     : 'Replace it with COALESCE, or write to a topic with another schema or format.'
 
 /** Every format has the keys of a map as text, in which NULL would be the word `null`. */
-export function requireMapKey(key: SqlValue): string {
-  if (key !== null) return key as string
+export function mapKeyOf(key: SqlValue, { keepsNulls }: Format): string {
+  if (key !== null || !keepsNulls) return String(key)
   throw new EvaluationError('The key of a map in a record must not be NULL')
 }
 
@@ -125,7 +125,7 @@ function presentWriterOf(
     const item = writerOf(type.value, target.values, format, `a value of ${subject}`)
     if (target.keys.type === 'string') {
       return (map: SqlMap) =>
-        Object.fromEntries([...map].map(([key, value]) => [requireMapKey(key), item(value)]))
+        Object.fromEntries([...map].map(([key, value]) => [mapKeyOf(key, format), item(value)]))
     }
     const keyOf = readerOf(toSqlType(target.keys, String))
     return (map: SqlMap) =>

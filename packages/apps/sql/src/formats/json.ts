@@ -1,10 +1,11 @@
 import { decodeUtf8 } from '@naru/base'
 import type { Serde } from '@naru/client'
 import { parseJson } from '@naru/data'
+import type { Format } from '../catalog/source.ts'
 import type { SqlType } from '../types/sql-type.ts'
 import { formatDouble } from '../types/text.ts'
 import type { Decimal, Row, SqlMap, SqlValue } from '../types/value.ts'
-import { requireMapKey } from './data-model.ts'
+import { mapKeyOf } from './data-model.ts'
 import { readerOf } from './reader.ts'
 
 type Writer = (value: SqlValue) => string
@@ -12,9 +13,9 @@ type Writer = (value: SqlValue) => string
 /** The header of Confluent's wire format, which starts with a byte that JSON cannot start with. */
 const registryHeaderSize = 5
 
-export function jsonSerde(type: SqlType): Serde<SqlValue> {
+export function jsonSerde(type: SqlType, format: Format): Serde<SqlValue> {
   const read = readerOf(type)
-  const write = writerOf(type)
+  const write = writerOf(type, format)
   return {
     serialize: (value) => Buffer.from(write(value)),
     deserialize: (data) =>
@@ -22,13 +23,13 @@ export function jsonSerde(type: SqlType): Serde<SqlValue> {
   }
 }
 
-function writerOf(type: SqlType): Writer {
-  const write = presentWriterOf(type)
+function writerOf(type: SqlType, format: Format): Writer {
+  const write = presentWriterOf(type, format)
   return (value) => (value === null ? 'null' : write(value as never))
 }
 
 /** Times are numbers, as in Kafka Connect. */
-function presentWriterOf(type: SqlType): (value: never) => string {
+function presentWriterOf(type: SqlType, format: Format): (value: never) => string {
   switch (type.kind) {
     case 'STRING':
       return JSON.stringify
@@ -39,17 +40,17 @@ function presentWriterOf(type: SqlType): (value: never) => string {
     case 'DECIMAL':
       return (value: Decimal) => value.toFixed(type.scale)
     case 'ARRAY': {
-      const item = writerOf(type.item)
+      const item = writerOf(type.item, format)
       return (items: Row) => `[${items.map(item)}]`
     }
     case 'MAP': {
-      const item = writerOf(type.value)
+      const item = writerOf(type.value, format)
       return (map: SqlMap) =>
-        `{${[...map].map(([k, v]) => `${JSON.stringify(requireMapKey(k))}:${item(v)}`)}}`
+        `{${[...map].map(([k, v]) => `${JSON.stringify(mapKeyOf(k, format))}:${item(v)}`)}}`
     }
     case 'STRUCT': {
       const labels = type.fields.map(({ name }, i) => `${i > 0 ? ',' : ''}${JSON.stringify(name)}:`)
-      const writers = type.fields.map((field) => writerOf(field.type))
+      const writers = type.fields.map((field) => writerOf(field.type, format))
       return (struct: Row) => {
         let text = '{'
         for (let i = 0; i < writers.length; i++)

@@ -60,7 +60,7 @@ function valueSerde(payload: Payload, topic: string, registry: SchemaRegistryCli
   const { format } = payload
   if (usesRegistry(format)) return registrySerde(payload, topic, requireRegistry(registry, format))
   if (format.name === 'PROTOBUF_NOSR') return bareProtobufSerde(payload)
-  if (format.name !== 'KAFKA') return jsonSerde(readType(payload))
+  if (format.name !== 'KAFKA') return jsonSerde(readType(payload), format)
   return (payload.isKey ? kafkaKeySerde : kafkaSerde)(readType(payload))
 }
 

@@ -62,6 +62,8 @@ export const NULL: PrimitiveType = { kind: 'NULL' }
 export const PARTIAL_SUMS: PrimitiveType = { kind: 'DOUBLE' }
 
 export const maxPrecision = 500
+/** The least precision of a sum: the widest DECIMAL of Iceberg, DuckDB and many databases. */
+export const sumPrecision = 38
 
 export function decimalOf(precision: number, scale: number): DecimalType {
   if (precision < 1 || precision > maxPrecision) {

@@ -4,7 +4,7 @@
  * sums, and round only the result, which therefore depends only on the current rows.
  */
 import { arrayOf, decimalOf } from '../../types/sql-type.ts'
-import { Decimal, type Row } from '../../types/value.ts'
+import { Decimal, type Row, type SqlValue } from '../../types/value.ts'
 import type { Aggregator } from '../definition.ts'
 
 /** The products of four doubles span fewer than 3,000 digits. */
@@ -12,6 +12,10 @@ const Exact = Decimal.clone({ precision: 4000 })
 const Rounded = Decimal.clone({ precision: 30 })
 const [zero, one] = [new Exact(0), new Exact(1)]
 const nonFinite = [Number.NaN, Infinity, -Infinity]
+
+/** The shortest text of a double is off by up to half of its last bit. */
+const exactOf = (value: SqlValue) =>
+  new Exact(typeof value === 'number' ? value.toPrecision(100) : String(value))
 
 /** How many rows have each of the `nonFinite` values, then the sums over the other rows. */
 type State = readonly Decimal[]
@@ -27,17 +31,16 @@ interface Formula {
 /** Ignores the rows in which an argument is NULL. */
 function exact({ terms, result, isLinear }: Formula): Aggregator<State> {
   const initial = [...nonFinite, ...terms(zero, zero)].map(() => zero)
-  const stateOf = (values: readonly number[]): State => {
-    const special = values.find((value) => !Number.isFinite(value))
+  const stateOf = (values: Row): State => {
+    const special = values.find((value) => typeof value === 'number' && !Number.isFinite(value))
     const counts = nonFinite.map((value) => (Object.is(value, special) ? one : zero))
     if (special !== undefined) return counts
-    // The shortest text of a double is off by up to half of its last bit.
-    return [...counts, ...terms(...values.map((value) => new Exact(value.toPrecision(100))))]
+    return [...counts, ...terms(...values.map(exactOf))]
   }
   const combine = (method: 'add' | 'sub') => (state: State, other: State) =>
     state.map((sum, index) => Exact[method](sum, other[index] ?? zero))
   const update = (method: 'add' | 'sub') => (state: State, values: Row) =>
-    values.includes(null) ? state : combine(method)(state, stateOf(values as number[]))
+    values.includes(null) ? state : combine(method)(state, stateOf(values))
   return {
     // A stored DECIMAL keeps all of its digits, whatever its type.
     stateType: arrayOf(decimalOf(1, 0)),

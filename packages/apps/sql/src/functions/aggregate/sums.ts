@@ -10,6 +10,7 @@ import {
   PARTIAL_SUMS,
   type SqlType,
   structOf,
+  sumPrecision,
 } from '../../types/sql-type.ts'
 import {
   Decimal,
@@ -86,8 +87,6 @@ interface Sum {
   readonly ofTable?: Aggregator
 }
 
-/** The widest DECIMAL of Iceberg, DuckDB and many databases. */
-const portablePrecision = 38
 /** A sum has room for ten billion of the greatest value of its argument's type. */
 const extraDigits = 10
 
@@ -96,7 +95,7 @@ const decimalOfSum = (sum: bigint) =>
 
 const sums: readonly Sum[] = [
   { type: INTEGER, returns: BIGINT, sum: summing(integers, fitBigint) },
-  { type: BIGINT, returns: decimalOf(portablePrecision, 0), sum: summing(integers, decimalOfSum) },
+  { type: BIGINT, returns: decimalOf(sumPrecision, 0), sum: summing(integers, decimalOfSum) },
   { type: DOUBLE, sum: summing(doubles, nearest), ofTable: exactSum },
 ]
 
@@ -108,7 +107,7 @@ const narrowSums: readonly Sum[] = [
 
 function widerDecimal({ types }: Call): SqlType {
   const { precision, scale } = types[0] as DecimalType
-  const wider = Math.max(precision + extraDigits, portablePrecision)
+  const wider = Math.max(precision + extraDigits, sumPrecision)
   return decimalOf(Math.min(wider, maxPrecision), scale)
 }
 
@@ -156,23 +155,17 @@ export const narrowSumOverloads = [
 export const narrowListSumOverloads = narrowSums.map(listSum)
 
 function averaging<N extends SqlValue>(
-  { stateType, zero, plus, minus, widen }: Summation<N>,
+  { stateType, zero, plus, widen }: Summation<N>,
   divide: (sum: N, count: number) => number,
 ): Aggregator<readonly [count: number, sum: N]> {
-  const update =
-    (apply: typeof plus, change: number) =>
-    (state: readonly [number, N], [value]: Row) =>
-      value === null
-        ? state
-        : ([state[0] + change, apply(state[1], widen(value as never))] as const)
   return {
     stateType: structOf([
       { name: 'COUNT', type: DOUBLE },
       { name: 'SUM', type: stateType },
     ]),
     initial: () => [0, zero],
-    add: update(plus, 1),
-    ...(minus && { undo: update(minus, -1) }),
+    add: (state, [value]) =>
+      value === null ? state : [state[0] + 1, plus(state[1], widen(value as never))],
     merge: ([m, first], [n, second]) => [m + n, plus(first, second)],
     result: ([count, sum]) => (count === 0 ? 0 : divide(sum, count)),
   }
@@ -186,22 +179,23 @@ const integerAverage = averaging(integers, (sum, count) =>
   Number.isSafeInteger(Number(sum)) ? Number(sum) / count : divideDecimal(String(sum), count),
 )
 
-const averageOf = (type: SqlType, sum: Aggregator, ofTable = sum) =>
-  plainSum({ type, returns: DOUBLE, sum, ofTable })
+/** Over a table, every type has the same state, so that its column can be widened. */
+const averageOf = (type: SqlType, sum: Aggregator) =>
+  plainSum({ type, returns: DOUBLE, sum, ofTable: exactAverage })
 
 export const averageOverloads: readonly AggregateOverload[] = [
   averageOf(INTEGER, integerAverage),
   averageOf(BIGINT, integerAverage),
-  averageOf(DOUBLE, averaging(doubles, mean), exactAverage),
+  averageOf(DOUBLE, averaging(doubles, mean)),
   {
     parameters: [ANY_DECIMAL],
     returns: DOUBLE,
     create: ({ types }) => averaging(decimals(types[0] as SqlType), divideDecimal),
+    createForTable: () => exactAverage,
   },
 ]
 
 export const narrowAverageOverload = averageOf(
   DOUBLE,
   averaging(roundedDoubles, (sum, count) => sum / count),
-  exactAverage,
 )
