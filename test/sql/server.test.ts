@@ -196,7 +196,7 @@ it('running queries learn of a wider column, another writer and a join of their 
   await expectRows('SELECT n FROM seconds', [[1], [2], [2]])
   expect(await pushed).toEqual([[2]])
   await execute(`TERMINATE slow; TERMINATE fast;
-    DROP STREAM enriched; DROP TABLE sums; DROP TABLE seconds;`)
+    DROP STREAM enriched; DROP TABLE sums DELETE TOPIC; DROP TABLE seconds;`)
 })
 
 it('a chain of queries counts an ordered backlog exactly, and waits for a paused query', async () => {
@@ -445,7 +445,7 @@ describe('persistent queries', () => {
       server,
       `${insert('marks', ['a', 3], ['a', 2])}
        CREATE OR REPLACE TABLE best WITH (START_FROM='${queryId}')
-         AS SELECT k, MAX(v) AS v FROM marks GROUP BY k;`,
+         AS SELECT k, MAX(CAST(v AS BIGINT)) AS v FROM marks GROUP BY k;`,
     )
     expect(JSON.stringify(warnings)).toMatch(/already has rows.*without state/)
     await expect.poll(best, poll).toEqual([[3]])

@@ -65,7 +65,7 @@ export async function checkEmptySink(
   const remedies = [
     catalog.sources.has(name)
       ? `To start empty, run DROP ${kind} ${formatName(name)} DELETE TOPIC, and create it again.`
-      : `To start empty, delete the topic with \`naru topic delete ${topic}\`, or choose another KAFKA_TOPIC.`,
+      : `Choose another KAFKA_TOPIC or, if nothing needs the rows, run \`naru topic delete ${topic}\`.`,
     ...(kind === 'STREAM' ? ['To add only later rows, set START_FROM.'] : []),
     `To keep the rows, ${acceptance}`,
   ]

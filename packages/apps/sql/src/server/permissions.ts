@@ -14,7 +14,7 @@ type TopicOperation = 'READ' | 'WRITE' | 'CREATE' | 'DELETE' | 'DESCRIBE'
 export type TopicPermissions = Partial<Record<TopicOperation, readonly string[]>>
 
 /** Topics in which one foreign record can make the state of a broker or a service unreadable. */
-const internalTopics =
+export const internalTopics =
   /^(_naru-sql\..*|_schemas|__consumer_offsets|__transaction_state|__share_group_state|connect-(configs|offsets|status))$/
 
 export async function authorize(caller: Caller, permissions: TopicPermissions): Promise<void> {

@@ -4,6 +4,7 @@ import { withCredentials } from '@naru/service-kit/thread'
 import type { Environment } from '../../engine/plan.ts'
 import { hasDeletedRecords } from '../../engine/start-checks.ts'
 import { type ClusterContext, registryOf } from '../config.ts'
+import { internalTopics } from '../permissions.ts'
 import { firstEventTime, hasMisplacedKeys } from './topic-sample.ts'
 
 interface Server extends Pick<Environment, 'functions' | 'registry'> {
@@ -43,6 +44,8 @@ export function callerEnvironment(
   }
   const hasRecords = async (name: string) => {
     const { client } = context
+    // No query may write an internal topic, and no error must suggest deleting one.
+    if (internalTopics.test(name)) return false
     if ((await client.admin.findTopic(name)) === undefined) return false
     const [starts, ends] = await Promise.all([
       client.offsets(name, 'earliest'),
