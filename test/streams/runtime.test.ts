@@ -10,7 +10,6 @@ import {
   KafkaStreams,
   type KStream,
   type RestoreProgress,
-  resetApplication,
   StreamsBuilder,
   type StreamsOptions,
   stores,
@@ -49,6 +48,8 @@ const countInPlace = (input: KStream<string, number>) => {
     { stores: [store] },
   )
 }
+const countAsJson: Definition = (input) =>
+  input.groupByKey().reduce((a, b) => a + b, { store: 'counts' })
 const regroup: Definition = (input) =>
   input.groupBy((key) => key, { name: 'by-key' }).count({ store: 'counts' })
 const tasksIn = (streams: KafkaStreams, state: string) =>
@@ -463,7 +464,7 @@ describeOnNaruAndKafka((broker) => {
     await expect(app.start(define)).rejects.toThrow('has 3 partitions, but the state in')
   })
 
-  it('continues the state of an earlier release only if it stays in the same tasks', async () => {
+  it('continues the state of an earlier release, which was in the tasks of its input', async () => {
     const { client } = broker
     const [moved, kept] = [await application(), await application()]
     for (const [app, define] of [
@@ -479,11 +480,8 @@ describeOnNaruAndKafka((broker) => {
     }
     await kept.send()
     await expectCounts(await kept.start(regroup), 2)
-    await expect(moved.start(count, { allowOrphanedState: true })).rejects.toThrow(
-      /^An earlier release has built .* run `naru streams reset/,
-    )
-    await resetApplication(client, moved.id)
-    await expectCounts(await moved.start(count), 1)
+    await moved.send()
+    await expectCounts(await moved.start(countAsJson), 2)
   })
 
   it('keeps the state of keys that move to added partitions, on two instances', async () => {

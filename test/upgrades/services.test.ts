@@ -1,11 +1,9 @@
 // An upgrade of the brokers and then of every service, while records pass through all of them.
-import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { SerialQueue } from '@naru/async'
 import { silentLogger as logger } from '@naru/base'
 import { connect } from '@naru/client'
 import { serviceFlagsOf } from '@naru/runtime/v8-flags'
-import { sqlServer } from '@naru/sql'
 import * as streams from '@naru/streams'
 import { expect, it, onTestFailed } from 'vitest'
 import { Feed, forAllFeeds } from '../outage/feeds.ts'
@@ -15,7 +13,6 @@ import { executable, naru } from '../support/naru.ts'
 import { prepareCluster } from '../support/reported-cluster.ts'
 import { reservePorts } from '../support/reserved-ports.ts'
 import { ServerProcess } from '../support/server-process.ts'
-import { executeSql, fromEarliest, queryRows } from '../support/sql-client.ts'
 import { entryPointOf, executableOf, hasGitHistory, level15Commit } from './installed-commit.ts'
 
 interface Version {
@@ -24,7 +21,7 @@ interface Version {
 }
 
 const current: Version = { executable, streams }
-const poll = { timeout: 120_000, interval: 500 }
+const poll = { timeout: 120_000 }
 
 async function install(commit: string): Promise<Version> {
   const executable = await executableOf(commit)
@@ -89,7 +86,7 @@ async function startOldCluster(size: number, resources: AsyncDisposableStack) {
 }
 
 it.runIf(hasGitHistory)(
-  `every service continues what ${level15Commit} has left, or says how to replace it`,
+  `every service continues what ${level15Commit} has left`,
   async () => {
     const old = await install(level15Commit)
     await using resources = new AsyncDisposableStack()
@@ -112,24 +109,6 @@ it.runIf(hasGitHistory)(
     }
     await underLoad(async () => {})
 
-    // The state of a query that reads a table moves to other tasks, so the upgrade stops it. It
-    // gets a server of its own, because the pipelines expect all of their queries to run.
-    const sql = {
-      url: await host.startService(sqlServer, {
-        'ksql.service.id': 'tables_',
-        'ksql.streams.state.dir': join(cluster.directory, 'tables'),
-      }),
-    }
-    const execute = (script: string) => executeSql(sql, script, fromEarliest)
-    const rowsOf = (table: string) => async () =>
-      (await queryRows(sql, `SELECT * FROM ${table}`)).sort()
-    await execute(`
-      CREATE TABLE prices (item STRING PRIMARY KEY, cents INT)
-        WITH (KAFKA_TOPIC = 'prices', PARTITIONS = 2, FORMAT = 'JSON');
-      CREATE TABLE doubled AS SELECT item, 2 * cents AS cents FROM prices;
-      INSERT INTO prices VALUES ('cake', 1);`)
-    await expect.poll(rowsOf('doubled'), poll).toEqual([['cake', 2]])
-
     await underLoad(async () => {
       for (const broker of [...source.brokers, ...cluster.brokers]) {
         await broker.stop()
@@ -142,17 +121,6 @@ it.runIf(hasGitHistory)(
       for (const upgrade of upgrades) await upgrade()
     })
     await underLoad(() => run('cluster', 'upgrade', '--yes'))
-
-    const describe = async () => (await execute('SHOW QUERIES EXTENDED;'))[0].queryDescriptions[0]
-    await expect.poll(describe, poll).toMatchObject({ state: 'ERROR' })
-    const { id, queryErrors } = await describe()
-    const error: string = queryErrors[0].errorMessage
-    expect(error).toContain(`${id} has state version 4`)
-    await execute(`${error.slice(error.indexOf('\n'))} INSERT INTO prices VALUES ('tea', 2);`)
-    await expect.poll(rowsOf('doubled_v5'), poll).toEqual([
-      ['cake', 2],
-      ['tea', 4],
-    ])
   },
   900_000,
 )

@@ -1,94 +1,80 @@
-/** What the baseline commit left in the cluster, and how a test runs to the end from there. */
+/** What a release has left in the cluster, and how another starts from there. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { deserialize, serialize } from 'node:v8'
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
-import type * as Sql from '@naru/sql'
-import type * as Streams from '@naru/streams'
-import type {
-  ClusterState,
-  SimulationOptions,
+import * as serdes from '@naru/serdes'
+import * as sql from '@naru/sql'
+import * as streams from '@naru/streams'
+import {
+  type ClusterState,
   TaskSimulator,
 } from '../../../packages/sdk/streams/src/testing/task-simulator.ts'
-import { applications, dayMs, partitions, startTime } from './scenarios.ts'
+import { CaseRegistry } from '../../../packages/tools/conformance/src/sql/registry.ts'
+
+/** The packages of one release. */
+export interface Version {
+  readonly sql: typeof sql
+  readonly streams: typeof streams
+  readonly serdes: typeof serdes
+  readonly TaskSimulator: typeof TaskSimulator
+}
+
+export const current: Version = { sql, streams, serdes, TaskSimulator }
+
+/** The baseline commit has state version 3, commit 3ba5e85d3 has 4, and 10996fde5 has 5. */
+export type Release = 'baseline' | `version-${number}`
+
+/** Whether a release kept state in the tasks of its inputs. */
+export const keptStateInPlace = (release: Release) => ['baseline', 'version-4'].includes(release)
 
 export interface Recording extends ClusterState {
   readonly title: string
   /** The JSON of each command. A Streams application has none. */
   readonly commands: readonly string[]
+  /** The URL and body of each request that has registered a schema. */
+  readonly schemas?: readonly (readonly [string, string])[]
   /** The kind and window size of each changelog's store, which the manifest checks. */
   readonly stores: Readonly<Record<string, string>>
-  /** The result of the baseline without an interruption. */
-  readonly expected: readonly string[]
+  readonly repartitionTopics?: readonly string[]
 }
 
-/** The packages of one version. */
-export interface Version {
-  readonly sql: typeof Sql
-  readonly streams: typeof Streams
-  readonly TaskSimulator: typeof TaskSimulator
-}
+const pathOf = (name: string) => new URL(`${name}.v8.br`, import.meta.url)
 
-/** The baseline commit has state version 3, and commit 3ba5e85d3 has version 4. */
-export type Release = 'baseline' | 'version-4'
+export const readRecordings = <T extends Recording>(name: string): T[] =>
+  deserialize(brotliDecompressSync(readFileSync(pathOf(name))))
 
-const pathOf = (release: Release) => new URL(`${release}.v8.br`, import.meta.url)
+export const writeRecordings = (name: string, recordings: readonly Recording[]) =>
+  writeFileSync(pathOf(name), brotliCompressSync(serialize(recordings)))
 
-export const readRecordings = (release: Release): Recording[] =>
-  deserialize(brotliDecompressSync(readFileSync(pathOf(release))))
+export const catalogOf = ({ sql }: Version, commands: readonly string[]) =>
+  commands.reduce((before, text) => sql.applyCommand(before, JSON.parse(text)), sql.emptyCatalog)
 
-export const writeRecordings = (release: Release, recordings: readonly Recording[]) =>
-  writeFileSync(pathOf(release), brotliCompressSync(serialize(recordings)))
-
-/** Starts the queries of `commands`, or else the application. */
-export function simulate(
-  { sql, streams, TaskSimulator }: Version,
-  { title, commands }: Pick<Recording, 'title' | 'commands'>,
-  options: Pick<SimulationOptions, 'seed' | 'idleWatermarkLagMs'>,
-) {
-  const fail = (problem: object) => {
-    throw new Error(`${title}: ${Object.values(problem).join(' ')}`)
-  }
-  const catalog = commands.reduce(
-    (before, command) => sql.applyCommand(before, JSON.parse(command)),
-    sql.emptyCatalog,
-  )
-  const now = startTime + 60_000
-  // A lookup that precedes the first version of its row logs a warning. A miss logs a hint.
-  const log = (entry: { stage: string; message: string }) =>
-    entry.stage === 'warning' || entry.message.includes('has no match for the key') || fail(entry)
-  const runtime = { functions: sql.builtInFunctions, now: () => now, log }
-  const topologies = [...catalog.queries.values()].map(
-    (query) => sql.compilePersistentQuery(query, runtime).topology,
-  )
-  if (title in applications) {
-    const builder = new streams.StreamsBuilder()
-    applications[title]!(builder)
-    topologies.push(builder.build())
-  }
-  const simulator = new TaskSimulator(topologies, {
-    partitions,
-    onLateRecord: fail,
-    idleWatermarkLagMs: dayMs / 2,
-    initialWallClockTime: now,
-    ...options,
+/** A schema registry that has the `recorded` schemas, and lists them and later ones. */
+export async function openRegistry({ serdes }: Version, recorded: Recording['schemas'] = []) {
+  const registry = new CaseRegistry()
+  const schemas = [...recorded]
+  for (const [url, body] of recorded) await registry.fetch(url, { method: 'POST', body })
+  const client = new serdes.SchemaRegistryClient({
+    urls: 'http://registry',
+    fetch(url, init) {
+      if (init.method === 'POST' && url.includes('/subjects/')) schemas.push([url, `${init.body}`])
+      return registry.fetch(url, init)
+    },
   })
-  const stores = topologies
-    .flatMap((topology, index) => topology.plan(`test${index || ''}`).subtopologies)
-    .flatMap(({ stores }) => stores)
-    .map((store) => [store.topic, `${store.kind} ${store.windowSizeMs}`])
-  const { kind, topic = 'R' } = [...catalog.queries.values()].at(-1)?.sink ?? {}
-  const isTable = kind === 'TABLE'
-  const isUpdated = isTable && !commands.at(-1)!.includes('EMIT FINAL')
+  return { client, schemas }
+}
 
-  /** Closes the last windows, and returns the rows of the last sink. */
-  async function finish(): Promise<string[]> {
-    await simulator.run()
-    for (const _ of topologies) await simulator.advanceWallClockTime(dayMs)
-    const rows = simulator.records(topic).map(({ partition, key, value, timestamp }) => {
-      const id = `${partition} ${key?.toString('hex')}`
-      return [id, value && `${id} ${value}${isTable ? '' : ` ${timestamp}`}`] as const
-    })
-    return [...(isUpdated ? new Map(rows) : rows)].flatMap(([, row]) => row ?? []).sort()
+export type Registry = Awaited<ReturnType<typeof openRegistry>>
+
+/** The stores and internal topics of applications, with the names that the simulator gives them. */
+export function layoutOf(topologies: readonly streams.Topology[]) {
+  const plans = topologies.map((topology, index) => topology.plan(`test${index || ''}`))
+  const stores = plans
+    .flatMap(({ subtopologies }) => subtopologies)
+    .flatMap(({ stores }) => stores)
+    .map((store) => [store.topic, `${store.kind} ${store.windowSizeMs}`] as const)
+  return {
+    stores: Object.fromEntries(stores),
+    repartitionTopics: plans.flatMap((plan) => [...plan.repartitionTopics.keys()]).sort(),
   }
-  return { simulator, stores: Object.fromEntries(stores), finish }
 }

@@ -1,16 +1,23 @@
 // Continues what earlier commits have left in their topics. `main.ts` makes the recordings.
 import * as sql from '@naru/sql'
-import * as streams from '@naru/streams'
 import { describe, expect, it } from 'vitest'
-import { TaskSimulator } from '../../../packages/sdk/streams/src/testing/task-simulator.ts'
-import { type Recording, readRecordings, simulate } from './recording.ts'
-import { generateInput, partitions } from './scenarios.ts'
+import { continueGenerated, type GeneratedRecording } from './generated.ts'
+import {
+  catalogOf,
+  current,
+  keptStateInPlace,
+  type layoutOf,
+  type Recording,
+  type Release,
+  readRecordings,
+} from './recording.ts'
+import { type ScenarioRecording, simulate } from './scenario-runs.ts'
+import { inputOf, partitions } from './scenarios.ts'
 
 /** Appends the commands of a user who replaces each query as its error says. */
 async function followErrors(stored: readonly string[]): Promise<string[]> {
   const commands = [...stored]
-  const catalog = () =>
-    commands.reduce((before, text) => sql.applyCommand(before, JSON.parse(text)), sql.emptyCatalog)
+  const catalog = () => catalogOf(current, commands)
   const environment = {
     functions: sql.builtInFunctions,
     properties: {} as Record<string, unknown>,
@@ -38,32 +45,58 @@ async function followErrors(stored: readonly string[]): Promise<string[]> {
   return commands
 }
 
-describe.each(['baseline', 'version-4'] as const)('after an upgrade from %s', (release) => {
-  const rest = generateInput().at(-1)!
-  const recordings = readRecordings(release)
-  const continues = ({ commands }: Recording) => commands.length === 0 || release === 'version-4'
+/**
+ * If this fails, a change of the planner or the DSL would orphan stored state. Make the change depend
+ * on a new decision (catalog/decisions.ts in @naru/sql). Never record a released version again.
+ */
+function expectLayout(actual: ReturnType<typeof layoutOf>, recorded: Recording, release: Release) {
+  const { stores, repartitionTopics = [] } = recorded
+  if (!keptStateInPlace(release)) return expect(actual).toEqual({ stores, repartitionTopics })
+  // The migration adds repartition topics, and the stores that order the updates of tables.
+  expect(actual.stores).toMatchObject(stores)
+  expect(actual.repartitionTopics).toEqual(expect.arrayContaining([...repartitionTopics]))
+}
 
-  it.each(recordings.filter(continues))(
-    '$title continues to the same result',
-    async (recording) => {
-      for (const seed of [1, 2]) {
-        const run = simulate({ sql, streams, TaskSimulator }, recording, { seed })
-        using simulator = run.simulator
-        expect(run.stores).toMatchObject(recording.stores)
-        simulator.load(recording, true)
-        simulator.produce(rest)
-        expect(await run.finish()).toEqual(recording.expected)
-      }
-    },
+async function expectToContinue(recording: ScenarioRecording, release: Release) {
+  const run = await simulate(current, recording, { seed: 1 })
+  using simulator = run.simulator
+  expectLayout(run.layout, recording, release)
+  simulator.load(recording, keptStateInPlace(release))
+  simulator.produce(inputOf(recording.title).at(-1)!)
+  expect(await run.finish()).toEqual(recording.expected)
+}
+
+describe.each(['version-4', 'version-5', 'version-6'] as const)('the state of %s', (release) => {
+  it.each(readRecordings<ScenarioRecording>(release))(
+    'of $title continues to the same result',
+    (recording) => expectToContinue(recording, release),
   )
 
-  it.each(recordings.filter((it) => !continues(it)))(
+  it.each(readRecordings<GeneratedRecording>(`${release}.generated`))(
+    "of generated query $seed continues to DuckDB's result",
+    async (recording) => {
+      const { layout, problem } = await continueGenerated(recording, release)
+      expectLayout(layout, recording, release)
+      expect(problem, recording.title).toBeUndefined()
+    },
+  )
+})
+
+describe('after an upgrade from the baseline', () => {
+  const recordings = readRecordings<ScenarioRecording>('baseline')
+
+  it.each(recordings.filter(({ commands }) => commands.length === 0))(
+    '$title continues to the same result',
+    (recording) => expectToContinue(recording, 'baseline'),
+  )
+
+  it.each(recordings.filter(({ commands }) => commands.length > 0))(
     '$title stops, and the statements in its error compute the same result',
     async (recording) => {
       const commands = await followErrors(recording.commands)
-      const run = simulate({ sql, streams, TaskSimulator }, { ...recording, commands }, { seed: 1 })
+      const run = await simulate(current, { ...recording, commands }, { seed: 1 })
       using simulator = run.simulator
-      simulator.produce(generateInput().flat())
+      simulator.produce(inputOf(recording.title).flat())
       expect(await run.finish()).toEqual(recording.expected)
     },
   )

@@ -110,8 +110,7 @@ export function sinkOf(
     const topic =
       typeof node.topic === 'string' ? node.topic : checkName('A topic name', node.topic(record))
     const headers = withoutStaleHeaders(record.headers)
-    const stamp = stampOf(record)
-    const step = runner.current
+    const [stamp, step] = [stampOf(record), runner.current]
     output?.onWrite(record.timestamp)
     try {
       const key =
