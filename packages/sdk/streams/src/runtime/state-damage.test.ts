@@ -8,6 +8,7 @@ import { Level } from 'level'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { StateStoreError } from '../errors.ts'
 import type { ByteStore } from '../state/byte-store.ts'
+import { crash, damageFile, type Files, readFiles } from '../testing/file-damage.ts'
 import { resolveConfig } from './config.ts'
 import { GuardedLevel } from './level/guarded-level.ts'
 import { StateDirectory } from './state-directory.ts'
@@ -28,7 +29,7 @@ class Subject {
   readonly stateDir = fs.mkdtempSync(join(tmpdir(), 'naru-streams-'))
   readonly path = join(this.stateDir, 'app', '0')
   /** Earlier contents of the files. */
-  readonly #versions: Map<string, Buffer>[] = []
+  readonly #versions: Files[] = []
   directory!: StateDirectory
   store!: ByteStore
 
@@ -54,13 +55,8 @@ class Subject {
     return this.directory[Symbol.asyncDispose]()
   }
 
-  /** Leaves the files as they were before the close. */
-  async crash(): Promise<void> {
-    const files = this.files()
-    await this.close()
-    fs.rmSync(this.path, { recursive: true })
-    fs.mkdirSync(this.path)
-    for (const [name, bytes] of files) fs.writeFileSync(join(this.path, name), bytes)
+  crash(): Promise<void> {
+    return crash(this.path, () => this.close())
   }
 
   /** Each reopening turns the log into a table. Three are too few for a compaction. */
@@ -74,31 +70,12 @@ class Subject {
     }
   }
 
-  files(pattern = /^(CURRENT|CLOSED|MANIFEST-\d+|\d+\.(log|ldb))$/): Map<string, Buffer> {
-    const names = fs.readdirSync(this.path).filter((name) => pattern.test(name))
-    return new Map(names.map((name) => [name, fs.readFileSync(join(this.path, name))]))
+  files(pattern?: RegExp): Files {
+    return readFiles(this.path, pattern)
   }
 
-  /** Returns what it did. A mapped table must not shrink, because reading it would be a SIGBUS. */
-  damage(pattern?: RegExp, kinds = ['flip', 'zero', 'truncate', 'delete', 'stale']): string {
-    const { random } = this
-    const [name, bytes] = random.pick([...this.files(pattern)])
-    const path = join(this.path, name)
-    const kind = random.pick(kinds)
-    // The filter, the index and the footer are at the end of a table.
-    const at = bytes.length - 1 - random.below(Math.min(bytes.length, random.pick([500, Infinity])))
-    if (kind === 'flip') bytes[at]! ^= 1 << random.below(8)
-    if (kind === 'zero') bytes.subarray(at, at + 512).fill(0)
-    fs.writeFileSync(path, bytes, { flag: 'r+' })
-    if (kind === 'truncate') fs.truncateSync(path, at)
-    if (kind === 'delete') fs.rmSync(path)
-    if (kind === 'stale') {
-      const kindOf = (name: string) => name.replace(/\d+/, '')
-      const versions = this.#versions.flatMap((files) => [...files])
-      const stale = versions.filter(([other]) => kindOf(other) === kindOf(name))
-      if (stale.length > 0) fs.writeFileSync(path, random.pick(stale)[1])
-    }
-    return `${kind} at ${at} of ${name}`
+  damage(): string {
+    return damageFile(this.path, this.random, { versions: this.#versions })
   }
 
   /** Reads by key, because a damaged filter hides a key only from that, and also scans. */
@@ -180,7 +157,9 @@ it.each(seeds)('while open, confirms no wrong read (seed %i)', async (seed) => {
   const subject = new Subject(seed)
   await subject.fill()
   await subject.directory.verify()
-  const damage = subject.damage(/\.ldb$/, ['flip', 'flip', 'zero', 'delete'])
+  // A mapped table must not shrink, because reading it would be a SIGBUS.
+  const kinds = ['flip', 'flip', 'zero', 'delete'] as const
+  const damage = damageFile(subject.path, subject.random, { pattern: /\.ldb$/, kinds })
   // A compaction gives what it has read new checksums, and deletes the damaged table.
   const { database } = await opened.mock.results.at(-1)!.value
   if (subject.random.chance(0.5)) await database.compactRange(everything.gte, everything.lt)
@@ -243,7 +222,7 @@ it('rejects a value with a wrong checksum, and reads a keyspace that has none', 
   const old = new Level<Buffer, string>(subject.path, { keyEncoding: 'buffer' })
   const keyspaces = [
     ['store', { id: 1, origin: 'origin', usedAt: 0 }],
-    ['new', { id: 2, origin: 'origin crc32c', usedAt: 0 }],
+    ['new', { id: 2, origin: 'origin checksums', usedAt: 0 }],
   ]
   await old.put(Buffer.of(0, 0, 0, 0), JSON.stringify({ keyspaces }))
   for (const id of [1, 2]) await old.put(Buffer.of(0, 0, 0, id, 7), 'value')

@@ -15,7 +15,7 @@ const catalogKey = prefixOf(0)
 const maxInstancesPerDirectory = 256
 
 /** A release that knows no checksums sees another origin, and so rebuilds the keyspace. */
-const withChecksums = (origin: string) => `${origin} crc32c`
+const withChecksums = (origin: string) => `${origin} checksums`
 
 interface Keyspace {
   readonly id: number

@@ -8,7 +8,7 @@
  * deleted it. A hard link, `<number>.held`, keeps it until then, also across a crash.
  */
 import { type Stats, statSync } from 'node:fs'
-import { link, readdir, readFile, rm } from 'node:fs/promises'
+import { link, open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DecodeError } from '@naru/base'
 import { systemClock } from '@naru/platform'
@@ -100,14 +100,15 @@ export class FileGuard {
     const deleted = this.#stamps.keys().filter((number) => !live.has(number))
     const numbers = [...new Set([...added, ...deleted, ...suspects])]
     const verifyNext = async () => {
+      const reader = new FileReader()
       for (let number = numbers.pop(); number !== undefined; number = numbers.pop()) {
         const facts = live.get(number)
-        if (facts === undefined) await this.#release(number)
+        if (facts === undefined) await this.#release(number, reader)
         else {
-          await this.#verifyLive(number, facts).catch((error) => {
+          await this.#verifyLive(number, facts, reader).catch((error) => {
             // A compaction may have deleted the table meanwhile.
             if (!isMissing(error) || liveTables().has(number)) throw error
-            return this.#release(number)
+            return this.#release(number, reader)
           })
         }
       }
@@ -116,7 +117,7 @@ export class FileGuard {
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
-  async #verifyLive(number: number, facts: TableFacts): Promise<void> {
+  async #verifyLive(number: number, facts: TableFacts, reader: FileReader): Promise<void> {
     if (!this.#stamps.get(number)) {
       // In a copy of the directory, the former link is a file of its own.
       const held = this.#pathOf(number, 'held')
@@ -126,21 +127,25 @@ export class FileGuard {
     }
     const stats = this.#stat(number)
     const isSettled = Math.abs(systemClock.now() - (stats?.mtimeMs ?? 0)) > fileTimeTickMs
-    await this.#read(fileName(number, 'ldb'), (bytes) => verifyTable(bytes, facts))
+    await this.#read(fileName(number, 'ldb'), (bytes) => verifyTable(bytes, facts), reader)
     this.#stamps.set(number, isSettled ? stampOf(stats) : 'recent')
   }
 
-  async #release(number: number): Promise<void> {
-    await this.#read(fileName(number, 'held'), verifyTable).catch((error) => {
+  async #release(number: number, reader: FileReader): Promise<void> {
+    await this.#read(fileName(number, 'held'), verifyTable, reader).catch((error) => {
       if (!isMissing(error)) throw error
     })
     await rm(this.#pathOf(number, 'held'), { force: true })
     this.#stamps.delete(number)
   }
 
-  async #read<T>(name: string, verify: (bytes: Buffer) => T): Promise<T> {
+  async #read<T>(
+    name: string,
+    verify: (bytes: Buffer) => T,
+    reader = new FileReader(),
+  ): Promise<T> {
     try {
-      return verify(await readFile(join(this.#directory, name)))
+      return verify(await reader.read(join(this.#directory, name)))
     } catch (cause) {
       const { code = '', message } = cause as NodeJS.ErrnoException
       if (!(cause instanceof DecodeError || ['ENOENT', 'EIO'].includes(code))) throw cause
@@ -154,6 +159,25 @@ export class FileGuard {
 
   #pathOf(number: number, extension: string): string {
     return `${this.#directory}/${fileName(number, extension)}`
+  }
+}
+
+/** Reuses its buffer, because new pages cost twice as much as the reading. */
+class FileReader {
+  #buffer = Buffer.alloc(0)
+
+  /** The result is valid until the next call. */
+  async read(path: string): Promise<Buffer> {
+    await using file = await open(path)
+    const { size } = await file.stat()
+    if (size > this.#buffer.length) this.#buffer = Buffer.allocUnsafe(Math.ceil(size * 1.1))
+    let length = 0
+    while (length < size) {
+      const { bytesRead } = await file.read(this.#buffer, length, size - length)
+      if (bytesRead === 0) break
+      length += bytesRead
+    }
+    return this.#buffer.subarray(0, length)
   }
 }
 

@@ -5,11 +5,13 @@ import { DamagedStateError } from './file-guard.ts'
 import type { GuardedLevel } from './guarded-level.ts'
 
 const checksumBytes = 4
+/** Below this size, a call of the addon costs more than a loop. */
+const minCrcBytes = 192
 
 export const prefixOf = (keyspaceId: number): Buffer => toBuffer(int32(keyspaceId))
 
 /**
- * The keys of a LevelDB that have one prefix. A value ends with a CRC-32C of itself and its key, so
+ * The keys of a LevelDB that have one prefix. A value ends with a checksum of itself and its key, so
  * that no damaged value is used even before its table is verified.
  */
 export class LevelByteStore implements ByteStore {
@@ -72,16 +74,29 @@ export class LevelByteStore implements ByteStore {
   }
 }
 
+function checksumOf(key: Buffer, value: Buffer): number {
+  const ofKey = fnv1a(key, 0x811c9dc5)
+  return value.length < minCrcBytes ? fnv1a(value, ofKey) : crc32c(value, ofKey)
+}
+
+/** Each step is a bijection, so a change to one byte always changes the result. */
+function fnv1a(bytes: Buffer, previous: number): number {
+  let hash = previous | 0
+  for (let at = 0; at < bytes.length; at++)
+    hash = Math.imul(hash ^ (bytes[at] as number), 0x1000193)
+  return hash >>> 0
+}
+
 function sealed(key: Buffer, value: Buffer): Buffer {
   const stored = Buffer.allocUnsafe(value.length + checksumBytes)
   stored.set(value)
-  stored.writeUInt32LE(crc32c(value, crc32c(key)), value.length)
+  stored.writeUInt32LE(checksumOf(key, value), value.length)
   return stored
 }
 
 function unsealed(key: Buffer, stored: Buffer): Buffer {
   const end = stored.length - checksumBytes
   const value = stored.subarray(0, end)
-  if (end >= 0 && stored.readUInt32LE(end) === crc32c(value, crc32c(key))) return value
+  if (end >= 0 && stored.readUInt32LE(end) === checksumOf(key, value)) return value
   throw new DamagedStateError('A value has a wrong checksum')
 }
