@@ -148,6 +148,8 @@ function checkNotRead({ topic }: Source, { sources }: AnalyzedQuery, clause: Wit
 const estimatesDeletions = (source: Source) =>
   source.kind === 'TABLE' && (source.timestamp !== undefined || source.estimatesDeletions)
 
+const isDerivedTable = ({ kind, derivedFrom }: Source) => kind === 'TABLE' && derivedFrom.length > 0
+
 function copiesTable({ root }: AnalyzedQuery): boolean {
   return allSteps(root).every((step) =>
     step.kind === 'source'
@@ -164,12 +166,20 @@ function inheritedKeyFormat({ keyColumns, sources }: AnalyzedQuery): Format | un
 }
 
 /** With standard semantics, what the statement leaves open is chosen so that every key fits. */
-function keyFormatOf(plan: AnalyzedQuery, clause: WithClause, properties: Properties): Format {
+function keyFormatOf(
+  plan: AnalyzedQuery,
+  clause: WithClause,
+  properties: Properties,
+  isNew: boolean,
+): Format {
   const format = formatOf(clause, 'KEY', properties, inheritedKeyFormat(plan))
   if (semanticsOf(properties) === 'ksqldb') return format
   const { name, schemaId } = format
   const types = plan.keyColumns.map(({ expression }) => expression.type)
-  const mayBeNull = plan.root.isTable && isComputedKey(plan.root.key)
+  const { isTable, key } = plan.root
+  // The table of another query can have a NULL key. A replacement keeps the schema of its keys.
+  const recodesComputed = isNew && key.format?.name !== name && plan.sources.some(isDerivedTable)
+  const mayBeNull = isTable && (isComputedKey(key) || recodesComputed)
   if (name === 'AVRO' || name.startsWith('PROTOBUF')) {
     const { nullable = 'OPTIONAL' } = format
     return mayBeNull && schemaId === undefined ? { ...format, nullable } : format
@@ -207,7 +217,7 @@ function sinkOf(
       clause,
       clause.text('KAFKA_TOPIC') ?? existing?.topic ?? `${prefix}${name}`,
     ),
-    keyFormat: rules.withKeySchemaName(keyFormatOf(plan, clause, properties), name),
+    keyFormat: rules.withKeySchemaName(keyFormatOf(plan, clause, properties, !existing), name),
     valueFormat: withWrapping(valueFormat, valueColumns.length, clause, properties),
     window: keyColumns.length === 0 ? undefined : root.key.window,
     timestamp,

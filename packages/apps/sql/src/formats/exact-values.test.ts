@@ -70,6 +70,16 @@ describe('a sink', () => {
     },
   )
 
+  it.each([...structured, 'DELIMITED'])('in %s holds the NULL group of a table', async (format) => {
+    const { source, registry } = await engineOf(`CREATE STREAM s (g INT) WITH (KAFKA_TOPIC = 's');
+      CREATE TABLE t WITH (FORMAT = 'JSON') AS SELECT g, COUNT(*) AS n FROM s GROUP BY g;
+      CREATE TABLE r WITH (FORMAT = '${format}') AS SELECT * FROM t`)
+    const { keySerde } = sourceSerdes(source, registry)
+    const keyContext = { ...context, isKey: true }
+    const data = await keySerde.serialize([null], keyContext)
+    expect(await keySerde.deserialize(data, keyContext)).toEqual([null])
+  })
+
   it.each(structured)('in %s tells NULL from an empty container', slow, async (format) => {
     const fields = 'a ARRAY<STRING>, m MAP<STRING, STRING>, t STRING'
     const columns = `${fields}, s STRUCT<${fields}>, l ARRAY<STRUCT<${fields}>>`
