@@ -61,6 +61,21 @@ export class BatchEngine implements Disposable {
     }
   }
 
+  /** Returns the rows of the last statement, or the error of one that fails for a value. */
+  async runScript(statements: readonly string[]): Promise<unknown[][] | Error> {
+    const connection = this.#connection
+    await connection.run('BEGIN')
+    try {
+      for (const statement of statements.slice(0, -1)) await connection.runAndReadAll(statement)
+      return (await connection.runAndReadAll(statements.at(-1)!)).getRowsJS()
+    } catch (cause) {
+      if (/(Conversion|Out of Range) Error/.test(`${cause}`)) return cause as Error
+      throw new Error(`DuckDB cannot run ${statements.join(';\n')}`, { cause })
+    } finally {
+      await connection.run('ROLLBACK')
+    }
+  }
+
   [Symbol.dispose](): void {
     this.#connection.closeSync()
     this.#instance.closeSync()

@@ -2,15 +2,21 @@
 import { SeededRandom } from '@naru/fakes'
 import { BatchEngine } from './batch-engine.ts'
 import { type Anomaly, type Event, generateWorkload, type Workload, withPauses } from './data.ts'
+import { describe, differenceOf, missingFrom } from './difference.ts'
 import { dueTimeOf } from './due.ts'
+import { hasLinks, withFormats } from './formats.ts'
+import { compareAtLimits } from './limits/compare.ts'
+import { Placement } from './placement.ts'
 import { generateQuery, type Query } from './queries.ts'
 import { hasHeartbeats } from './relations.ts'
-import { type Report, runStreaming, scriptOf } from './streaming-engine.ts'
+import { planQuery, type Report, runStreaming, scriptOf } from './streaming-engine.ts'
 
 export interface Case {
   readonly seed: number
   readonly query: Query
   readonly workload: Workload
+  /** Whether the state is in real files, which are damaged between the phases. */
+  readonly damagesState?: boolean
 }
 
 export interface Outcome extends Case {
@@ -22,6 +28,8 @@ export interface Outcome extends Case {
   readonly conditions: readonly string[]
   /** Undefined if the results agree. */
   readonly problem: string | undefined
+  /** Set if the problem is in the seed's chain with values near their limits. */
+  readonly script?: string
 }
 
 /** How an event may be reported. No other is outside the declared bounds. */
@@ -33,13 +41,41 @@ const allowedReports: Partial<Record<Anomaly, Report['kind']>> = {
   deleted: 'failed',
 }
 
-/** Yields the outcomes of `count` consecutive seeds, each of which can be repeated alone. */
-export async function* compareQueries(firstSeed: number, count: number): AsyncGenerator<Outcome> {
+/**
+ * Yields the outcomes of `count` consecutive seeds, each of which can be repeated alone.
+ * @param isPlain Runs each generated query and all its variants in JSON, with state in memory, and
+ *   no chain with values near their limits.
+ */
+export async function* compareQueries(
+  firstSeed: number,
+  count: number,
+  { isPlain = false } = {},
+): AsyncGenerator<Outcome> {
   using batch = await BatchEngine.open()
   for (let seed = firstSeed; seed < firstSeed + count; seed++) {
     const { expected, ...generated } = await generateCase(batch, seed)
-    yield await compareVariants(batch, generated, expected)
+    const outcome = await compareVariants(batch, generated, expected, isPlain)
+    if (isPlain || outcome.problem !== undefined) yield outcome
+    else {
+      const { conditions, problem, script } = await compareAtLimits(batch, seed)
+      const all = [...outcome.conditions, ...conditions]
+      yield { ...outcome, conditions: all, ...(problem !== undefined && { problem, script }) }
+    }
   }
+}
+
+/** Gives the topics between the queries random formats. */
+export async function inAnyFormats(original: Case, random: SeededRandom): Promise<Case> {
+  const { seed, query, workload } = original
+  if (!hasLinks(query)) return original
+  const placement = new Placement(seed, query.reads, workload)
+  // A statement that is rejected is reported when it runs.
+  const planned = await planQuery(query, workload, placement).catch(() => undefined)
+  const keyTypesOf = (name: string) =>
+    (planned?.catalog.sources.get(name)?.columns ?? [])
+      .filter(({ role }) => role === 'key')
+      .map(({ type }) => type.kind)
+  return { ...original, query: withFormats(query, random, keyTypesOf) }
 }
 
 /**
@@ -77,20 +113,27 @@ function withUnknownValue(event: Event): Event {
 }
 
 /**
- * Also runs the variants of the query. Each is held to DuckDB's result for the original text,
- * and not to the original's output, because the schedule decides which stragglers are late.
+ * Also runs one variant of the query, or all if plain. Each is held to DuckDB's result for the
+ * original text, and not to its output, because the schedule decides which stragglers are late.
  */
 async function compareVariants(
   batch: BatchEngine,
   original: Case,
   expected: unknown[][],
+  isPlain: boolean,
 ): Promise<Outcome> {
-  const outcome = await compare(batch, original, expected)
+  const random = new SeededRandom(original.seed ^ 0xf04a75)
+  const run = async (each: Case) =>
+    compare(batch, isPlain ? each : await inAnyFormats(each, random), expected)
+  const damagesState = !isPlain && original.workload.phases > 1 && random.chance(0.4)
+  const outcome = await run({ ...original, damagesState })
   if (outcome.problem !== undefined) return outcome
   const conditions = [...outcome.conditions]
-  for (const [variation, statements] of original.query.variants ?? []) {
+  const variants = [...(original.query.variants ?? [])]
+  const chosen = isPlain || variants.length === 0 ? variants : [random.pick(variants)]
+  for (const [variation, statements] of chosen) {
     const query = { ...original.query, statements, hasHeartbeats: hasHeartbeats(variation) }
-    const variant = await compare(batch, { ...original, query }, expected)
+    const variant = await run({ ...original, query })
     if (variant.problem !== undefined)
       return { ...variant, conditions: [...variant.conditions, variation] }
     conditions.push(variation)
@@ -131,13 +174,16 @@ function isDecidable(
 /** @param complete DuckDB's result for all events that can be read, if it is known. */
 export async function compare(
   batch: BatchEngine,
-  { seed, query, workload }: Case,
+  given: Case,
   complete?: unknown[][],
 ): Promise<Outcome> {
+  const { seed, query, workload, damagesState } = given
   const { events } = workload
   const conditions = conditionsOf(query, workload)
-  const outcome = { seed, query, workload, conditions, rows: complete?.length ?? 0, reported: 0 }
-  const result = await runStreaming(query, workload, seed).catch((error: Error) => error)
+  const outcome = { ...given, conditions, rows: complete?.length ?? 0, reported: 0 }
+  const result = await runStreaming(query, workload, seed, damagesState).catch(
+    (error: Error) => error,
+  )
   if (result instanceof Error) return { ...outcome, problem: `${result}` }
   const reported = new Set(result.reports.map(({ event }) => event))
   const accepted = events.filter((event) => !reported.has(event)).map(withUnknownValue)
@@ -182,7 +228,9 @@ function conditionsOf({ reads }: Query, { phases, disorderMs, events }: Workload
   return [...new Set(all.filter((each) => typeof each === 'string'))]
 }
 
-export function describeFailure({ seed, query, workload, conditions, problem }: Outcome): string {
+export function describeFailure(outcome: Outcome): string {
+  const { seed, query, workload, conditions, problem, script } = outcome
+  if (script !== undefined) return `seed ${seed} (values near their limits): ${problem}\n${script}`
   const setting = [`${workload.partitions} partitions`, ...conditions].join(', ')
   return `seed ${seed} (${setting}): ${problem}\n${scriptOf(query, workload)}`
 }
@@ -199,27 +247,4 @@ export async function shrink(failed: Outcome): Promise<Outcome> {
     }
   }
   return smallest
-}
-
-/** Subtracts multisets. Doubles may differ in their last digits. */
-function missingFrom(present: unknown[][], wanted: unknown[][]): string[] {
-  const rounded = (value: unknown) =>
-    typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(12)) : value
-  const textOf = (row: unknown[]) => JSON.stringify(row.map(rounded))
-  const unmatched = Map.groupBy(present, textOf)
-  return wanted.map(textOf).filter((row) => unmatched.get(row)?.pop() === undefined)
-}
-
-const describe = (rows: readonly string[], label: string) =>
-  `${rows.length} ${label}, such as ${rows.slice(0, 3).join(' ')}`
-
-export function differenceOf(expected: unknown[][], actual: unknown[][]): string | undefined {
-  const [missing, unexpected] = [missingFrom(actual, expected), missingFrom(expected, actual)]
-  const differences = [
-    missing.length > 0 ? describe(missing, 'missing') : [],
-    unexpected.length > 0 ? describe(unexpected, 'unexpected') : [],
-  ].flat()
-  return differences.length === 0
-    ? undefined
-    : `of ${expected.length} rows, ${differences.join('; ')}`
 }

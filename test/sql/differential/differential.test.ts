@@ -4,7 +4,7 @@ import { BatchEngine } from './batch-engine.ts'
 import { compare, compareQueries, describeFailure } from './compare.ts'
 import { lateForSession, regressions } from './regressions.ts'
 
-const queryCount = roundCount({ short: 50, extended: 10_000 })
+const queryCount = roundCount({ short: 60, extended: 10_000 })
 /** Keeps each test well within its timeout on a busy machine. */
 const queriesPerTest = 1000
 
@@ -21,7 +21,7 @@ it.each([
   ['the oracle does not require the rows of one UNNEST to be late together', 982, 'UNNEST('],
   ['the oracle keeps all digits in a union with a sum of rounded decimals', 4610, 'SUM(ROUND('],
 ])('%s', async (_, seed, construct) => {
-  const [outcome] = await Array.fromAsync(compareQueries(seed, 1))
+  const [outcome] = await Array.fromAsync(compareQueries(seed, 1, { isPlain: true }))
   // A change to the generators can give the seed another query.
   expect(outcome!.query.statements.join()).toContain(construct)
   expect(outcome!.problem).toBeUndefined()
@@ -51,7 +51,7 @@ it.each([
     'DESCRIPTOR(TS), INTERVAL',
   ],
 ])('%s', async (_, seed, construct) => {
-  const [outcome] = await Array.fromAsync(compareQueries(seed, 1))
+  const [outcome] = await Array.fromAsync(compareQueries(seed, 1, { isPlain: true }))
   // A change to the generators can give the seed another query.
   expect(outcome!.query.statements.join()).toContain(construct)
   expect(outcome!.problem).toBeUndefined()

@@ -43,9 +43,10 @@ class Coverage {
 }
 
 async function printFailure(outcome: Outcome): Promise<void> {
-  const failed = values.shrink ? await shrink(outcome) : outcome
+  const shrinks = values.shrink && outcome.script === undefined
+  const failed = shrinks ? await shrink(outcome) : outcome
   console.log(`FAILED ${describeFailure(failed)}`)
-  for (const event of values.shrink ? failed.workload.events : []) {
+  for (const event of shrinks ? failed.workload.events : []) {
     const { phase, source, key, time, anomaly = '' } = event
     const row = JSON.stringify([key, event.values])
     console.log(`phase ${phase}: ${source.name} at ${time - startTime} ${row} ${anomaly}`)

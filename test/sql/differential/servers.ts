@@ -1,27 +1,34 @@
 /**
  * Runs generated queries on a SQL server and three brokers, at their default settings, while one
- * broker is killed or frozen. The input has no anomalies and ends with heartbeats (due.ts), so each
- * result must become complete without an idle lag, and no row may be late.
+ * broker is killed or frozen. Before that, the server restarts with damaged local state. The input
+ * has no anomalies and ends with heartbeats (due.ts), so each result must become complete without
+ * an idle lag, and no row may be late.
  */
+import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '@naru/client'
 import { SeededRandom } from '@naru/fakes'
+import { damageFile } from '../../../packages/sdk/streams/src/testing/file-damage.ts'
 import { smallInternalTopics } from '../../support/internal-topics.ts'
 import { ServiceProcess } from '../../support/service-process.ts'
 import { executeSql } from '../../support/sql-client.ts'
 import { TestCluster } from '../../support/test-cluster.ts'
 import { BatchEngine } from './batch-engine.ts'
-import { type Case, differenceOf, generateCase, type Outcome } from './compare.ts'
+import { type Case, generateCase, inAnyFormats, type Outcome } from './compare.ts'
 import type { Event, Workload } from './data.ts'
+import { differenceOf } from './difference.ts'
 import { heartbeatsOf } from './due.ts'
 import { Placement } from './placement.ts'
+import { jsonByDefault } from './planning.ts'
 import type { Query } from './queries.ts'
 import { hasHeartbeats } from './relations.ts'
 import { planQuery, recordOf, rowsOf, scriptOf } from './streaming-engine.ts'
 
 /** The cases that share a cluster and its fault. */
 const casesPerCluster = 5
+/** Lets the queries start, and write some state. */
+const workMs = 5000
 const faultMs = 10_000
 /** Exceeds the longest wait of a query for the producers of a failed leader. */
 const resultTimeoutMs = 240_000
@@ -36,7 +43,9 @@ export async function* compareOnServers(firstSeed: number, count: number): Async
     const cases: ServedCase[] = []
     for (let seed = first; seed < Math.min(first + casesPerCluster, firstSeed + count); seed++) {
       const { expected, ...generated } = await generateCase(batch, seed, withoutAnomalies)
-      cases.push(new ServedCase(generated, expected))
+      const random = new SeededRandom(~seed)
+      const query = withHeartbeats(generated.query, random)
+      cases.push(new ServedCase(await inAnyFormats({ ...generated, query }, random), expected))
     }
     yield* await runTogether(cases, new SeededRandom(first))
   }
@@ -46,15 +55,23 @@ async function runTogether(cases: readonly ServedCase[], random: SeededRandom): 
   // The times of the rows are years ago.
   const settings = { ...smallInternalTopics, 'log.retention.ms': '-1' }
   await using cluster = await TestCluster.start({ settings })
-  await using server = await ServiceProcess.start('sql', cluster.bootstrap, [
-    `state.dir=${join(cluster.directory, 'sql')}`,
-  ])
+  await using services = new AsyncDisposableStack()
+  const registry = services.use(await ServiceProcess.start('registry', cluster.bootstrap))
+  const stateDir = join(cluster.directory, 'sql')
+  const sqlSettings = [`state.dir=${stateDir}`, `ksql.schema.registry.url=${registry.url}`]
+  const startServer = async () =>
+    services.use(await ServiceProcess.start('sql', cluster.bootstrap, sqlSettings))
+  const server = await startServer()
   await using client = await connect(cluster.bootstrap)
   for (const each of cases) await each.create(client, server)
   const producer = client.producer()
   const send = (part: Part) => producer.sendAll(cases.flatMap((each) => each.recordsOf(part)))
   await send('tables')
   await send('first half')
+  await sleep(workMs + random.below(3000))
+  await server.terminate(random.pick(['SIGTERM', 'SIGKILL']))
+  for (const directory of globSync(`${stateDir}/*/0`)) damageFile(directory, random)
+  await startServer()
   await sleep(random.below(3000))
 
   const [fault, victim] = [random.pick(faults), random.pick(cluster.brokers)]
@@ -70,7 +87,7 @@ async function runTogether(cases: readonly ServedCase[], random: SeededRandom): 
   return await Promise.all(cases.map((each) => each.outcomeOn(client, fault)))
 }
 
-/** A server's clock cannot be set, and its registry is not started. */
+/** A server's clock cannot be set, and the ids of the schemas are not known in advance. */
 function withoutAnomalies(workload: Workload): Workload {
   const sources = workload.sources.map((source) => ({ ...source, evolves: false, growth: 0 }))
   const events = workload.events
@@ -91,7 +108,7 @@ class ServedCase {
 
   constructor({ seed, query, workload }: Case, expected: unknown[][]) {
     this.#random = new SeededRandom(~seed)
-    this.#case = { seed, query: withHeartbeats(query, this.#random), workload }
+    this.#case = { seed, query, workload }
     this.#expected = expected
     this.#placement = new Placement(seed, query.reads, workload)
   }
@@ -102,10 +119,7 @@ class ServedCase {
       const partitions = this.#placement.countOf(source)
       await client.admin.createTopic(this.#renamed(source.name), { partitions, replicas: 3 })
     }
-    await executeSql(server, this.#renamed(scriptOf(query, workload)), {
-      'ksql.persistence.default.format.key': 'JSON',
-      'ksql.persistence.default.format.value': 'JSON',
-    })
+    await executeSql(server, this.#renamed(scriptOf(query, workload)), jsonByDefault)
   }
 
   recordsOf(part: Part) {

@@ -1,6 +1,6 @@
 /** Runs persistent queries as simulated tasks, and reads the last sink as a consumer would. */
 import { SeededRandom } from '@naru/fakes'
-import * as naru from '@naru/sql'
+import type * as naru from '@naru/sql'
 import type { StoredRecord } from '../../../packages/sdk/streams/src/testing/simulated-topics.ts'
 import {
   type SimulatedInput,
@@ -9,6 +9,7 @@ import {
 import { CaseRegistry } from '../../../packages/tools/conformance/src/sql/registry.ts'
 import { simulatedUpstreamOf } from '../simulated-upstream.ts'
 import {
+  type Anomaly,
   dayMs,
   type Event,
   type Source,
@@ -17,8 +18,10 @@ import {
   startTime,
   type Workload,
 } from './data.ts'
+import { Disk } from './disk.ts'
 import { heartbeatsOf } from './due.ts'
 import { Placement } from './placement.ts'
+import { type PlannedScript, planScript } from './planning.ts'
 import type { Query } from './queries.ts'
 import { declaredVersions, encodeAvro, register } from './schemas.ts'
 
@@ -49,68 +52,46 @@ export function scriptOf(query: Query, workload: Workload): string {
   return [...declarations, ...query.statements].join('\n')
 }
 
-interface PlannedQuery {
-  readonly catalog: naru.Catalog
-  readonly compiled: readonly ReturnType<typeof naru.compilePersistentQuery>[]
-  readonly sink: naru.Source
-  /** The partition count of each topic. */
-  readonly counts: ReadonlyMap<string, number>
-  /** Receives the errors of expressions. */
-  readonly problems: readonly string[]
+/** With the default policy, a query would stop at one of these. */
+const failing: readonly (Anomaly | undefined)[] = ['future clock', 'unfit value', 'deleted']
+const deadLetters = {
+  'naru.query.failure.policy': 'dead-letter',
+  'naru.query.dead.letter.topic': 'failed',
 }
 
-/** Plans the statements as a server would. */
 export async function planQuery(
   query: Query,
   workload: Workload,
   placement: Placement,
-): Promise<PlannedQuery> {
+): Promise<PlannedScript> {
   const sources = [...new Set(query.reads)]
-  const counts = new Map(sources.map((source) => [source.name, placement.countOf(source)]))
-  const problems: string[] = []
+  const counts = sources.map((source) => [source.name, placement.countOf(source)] as const)
   const registry = new CaseRegistry().client
   const evolving = sources.filter(({ evolves }) => evolves)
+  // The versions take the first ids, before the schemas of any results.
+  if (evolving.length > 0) await register(registry, 'all')
   for (const { name } of evolving) await register(registry, name, declaredVersions)
-  const environment = {
-    functions: naru.builtInFunctions,
+  return await planScript(scriptOf(query, workload), [...counts, ['failed', 1]], {
     registry,
-    properties: {
-      'ksql.persistence.default.format.key': 'JSON',
-      'ksql.persistence.default.format.value': 'JSON',
-      'naru.query.failure.policy': 'skip',
+    properties: workload.events.some(({ anomaly }) => failing.includes(anomaly)) ? deadLetters : {},
+    async onPlanned() {
+      for (const { name } of evolving) await register(registry, name)
     },
-    now: () => startTime,
-    log({ stage, message }: naru.ProcessingLogEntry) {
-      if (stage === 'evaluate') problems.push(message)
-    },
-    describeTopic: async (topic: string) =>
-      counts.has(topic) ? { partitions: counts.get(topic)!, replicas: 1 } : undefined,
-  }
-  let catalog = naru.emptyCatalog
-  for (const statement of naru.parseScript(scriptOf(query, workload)).filter(naru.changesCatalog)) {
-    const { command, createTopic } = await naru.planStatement(statement, catalog, environment)
-    if (createTopic) counts.set(createTopic.name, createTopic.partitions)
-    if (command) catalog = naru.applyCommand(catalog, JSON.parse(JSON.stringify(command)))
-  }
-  for (const { name } of evolving) await register(registry, name)
-  const queries = [...catalog.queries.values()]
-  const compiled: ReturnType<typeof naru.compilePersistentQuery>[] = queries.map((each) =>
-    naru.compilePersistentQuery(each, environment),
-  )
-  return { catalog, compiled, sink: queries.at(-1)!.sink!, counts, problems }
+  })
 }
 
-/** Throws if the query is rejected, stops, or fails to evaluate an expression. */
+/** Throws if the query is rejected, or stops. */
 export async function runStreaming(
   query: Query,
   workload: Workload,
   seed: number,
+  damagesState = false,
 ): Promise<StreamingResult> {
   const { phases, events } = workload
   const random = new SeededRandom(~seed)
   const sources = [...new Set(query.reads)]
   const placement = new Placement(seed, sources, workload)
-  const { catalog, compiled, sink, counts, problems } = await planQuery(query, workload, placement)
+  const { catalog, compiled, sink, counts } = await planQuery(query, workload, placement)
   const placed = (event: Event, index: number): SimulatedInput => {
     const record = recordOf(random, event, index)
     const count = placement.countOf(event.source, Math.min(event.phase, phases - 1))
@@ -118,6 +99,7 @@ export async function runStreaming(
   }
   const deleted = events.filter(({ anomaly }) => anomaly === 'deleted')
   const phaseMs = spanMs / phases
+  await using disk = damagesState ? new Disk(new SeededRandom(seed ^ 0xd15c)) : undefined
   using simulator = new TaskSimulator(
     compiled.map(({ topology }) => topology),
     {
@@ -131,9 +113,14 @@ export async function runStreaming(
       caching: random.chance(0.5),
       initialWallClockTime: startTime,
       upstreamOf: simulatedUpstreamOf(catalog),
+      bytesOf: disk?.bytesOf,
     },
   )
   for (let phase = 0; phase < phases; phase++) {
+    if (disk && phase > 0) {
+      await disk.damage()
+      simulator.reconfigure({})
+    }
     for (const source of phase > 0 ? sources : [])
       if (source.growth) simulator.addPartitions(source.name, placement.countOf(source, phase))
     const produce = (isDeleted: boolean) => {
@@ -160,12 +147,12 @@ export async function runStreaming(
     await simulator.run()
     await closeWindows(simulator, compiled.length)
   }
-  if (problems.length > 0) throw new Error(problems[0])
   const hasEmptyPartition = (source: Source) =>
     new Set(simulator.records(source.name).map(({ partition }) => partition)).size <
     placement.countOf(source)
   const conditions = [
     placement.conditions,
+    [...(disk?.conditions ?? [])],
     sources.some(hasEmptyPartition) ? 'partitions without records' : [],
     simulator.kills.total > 0 ? 'kills' : [],
     simulator.kills.betweenSlices > 0 ? 'kills between slices' : [],
@@ -252,7 +239,7 @@ export function rowsOf(records: readonly SinkRecord[], sink: Sink, query: Query)
 }
 
 /** Compacts each partition, so that a key in two partitions shows as two rows. */
-function latestOf(records: readonly SinkRecord[]): SinkRecord[] {
+export function latestOf(records: readonly SinkRecord[]): SinkRecord[] {
   const idOf = ({ partition, key }: SinkRecord) => `${partition} ${key?.toString('hex')}`
   return [...new Map(records.map((record) => [idOf(record), record])).values()]
 }

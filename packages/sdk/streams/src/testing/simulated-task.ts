@@ -3,9 +3,10 @@ import type { TaskMetrics, TaskOffset, TaskOptions } from '../processor/ports.ts
 import type { SourceTimes } from '../processor/source-times.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { type ApplicationProbe, Upstream } from '../runtime/upstream.ts'
-import { MemoryByteStore } from '../state/byte-store.ts'
+import { type ByteStore, MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
 import { StateStore } from '../state/state-store.ts'
+import type { PlannedStore } from '../state/store-definition.ts'
 import { type SimulatedTopics, Transaction } from './simulated-topics.ts'
 
 export interface SimulatedTaskOptions extends Omit<TaskOptions, 'collector' | 'committed'> {
@@ -13,9 +14,11 @@ export interface SimulatedTaskOptions extends Omit<TaskOptions, 'collector' | 'c
   readonly cacheBytes: number
   readonly sourceTimes: SourceTimes
   readonly probe: ApplicationProbe
+  /** Opens a disk that outlives the task. Default: an empty one at each start. */
+  readonly bytesOf?: ((store: PlannedStore, partition: number) => Promise<ByteStore>) | undefined
 }
 
-/** A task on an instance of its own, with an exactly-once producer and a disk that a kill wipes. */
+/** A task on an instance of its own, with an exactly-once producer. */
 export class SimulatedTask {
   readonly options: SimulatedTaskOptions
   /** The counts of committed work, over all incarnations. */
@@ -83,7 +86,7 @@ export class SimulatedTask {
       this.metrics[name] = (this.metrics[name] ?? 0) + growth
     }
     this.#committedMetrics = { ...task.metrics }
-    await task.checkpoint(() => undefined)
+    await task.checkpoint((topic) => this.#topics.endOf(topic, this.options.partition))
     return true
   }
 
@@ -109,13 +112,15 @@ export class SimulatedTask {
   }
 
   async start(): Promise<void> {
-    const { subtopology, partition, topics, cacheBytes } = this.options
+    const { subtopology, partition, topics, cacheBytes, bytesOf } = this.options
     const cache = new StateCache(cacheBytes)
     this.stores = new Map(this.options.stores)
     for (const definition of subtopology.stores) {
-      const store = new StateStore(definition, new MemoryByteStore(), cache)
-      store.restore(this.#topics.fetch(definition.topic, partition, 0n).records)
-      await store.checkpoint()
+      const bytes = bytesOf ? await bytesOf(definition, partition) : new MemoryByteStore()
+      const store = new StateStore(definition, bytes, cache)
+      const rest = this.#topics.fetch(definition.topic, partition, store.offsets[0] ?? 0n)
+      store.restore(rest.records)
+      await store.checkpoint([rest.nextOffset])
       this.stores.set(definition.name, store)
     }
     this.#committedMetrics = {}

@@ -8,7 +8,6 @@ import type {
   ProcessingOptions,
   TaskMetrics,
   TaskOffset,
-  TaskOptions,
   UpstreamApplication,
   WritersOf,
 } from '../processor/ports.ts'
@@ -24,13 +23,13 @@ import { type Inheritance, withInheritance } from '../topology/inherited-placeme
 import { orderedOutputsOf, resolvePartitions, type TopologyPlan } from '../topology/plan.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import type { Topology } from '../topology/topology.ts'
-import { SimulatedTask } from './simulated-task.ts'
+import { SimulatedTask, type SimulatedTaskOptions } from './simulated-task.ts'
 import { type PartitionContents, SimulatedTopics, type StoredRecord } from './simulated-topics.ts'
 
 export interface SimulationOptions
   extends ProcessingOptions,
     IdleOptions,
-    Pick<TaskOptions, 'maxTaskIdleMs' | 'maxFutureMs'> {
+    Pick<SimulatedTaskOptions, 'maxTaskIdleMs' | 'maxFutureMs' | 'bytesOf'> {
   readonly seed: number
   /** The partition count of the input and output topics. */
   readonly partitions: number | ((topic: string) => number)
