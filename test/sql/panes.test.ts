@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { compilePersistentQuery } from '../../packages/apps/sql/src/engine/compile-query.ts'
 import { TestEngine } from '../../packages/apps/sql/src/testing/test-engine.ts'
 import { TaskSimulator } from '../../packages/sdk/streams/src/testing/task-simulator.ts'
 
@@ -33,6 +34,26 @@ it.each([
   await simulator.run()
   expect(JSON.parse(`${simulator.records('OUT').at(-1)?.value}`)).toEqual({ N: result })
   expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(isCombined)
+})
+
+it.each([true, false])('with a topic for late rows, rows are combined if allowed: %s', async (allowed) => {
+  const engine = await TestEngine.of(`CREATE STREAM s (g INT, v INT, ts TIMESTAMP,
+    WATERMARK FOR ts AS ts) WITH (KAFKA_TOPIC = 's'); ${tumbling('SUM(v)')}`)
+  const [query] = engine.catalog.queries.values()
+  const runtime = { ...engine.runtime, combinesLateRows: allowed }
+  const { topology } = compilePersistentQuery(query!, runtime)
+  using simulator = new TaskSimulator(topology, { seed: 1, partitions: 1, lateRecordTopic: 'late' })
+  const times = [...Array(rowCount).keys(), 60_000, 1, 2]
+  simulator.produce(
+    times.map((ts) => {
+      const value = Buffer.from(JSON.stringify({ g: 1, v: 1, ts }))
+      return { topic: 's', key: null, value, timestamp: ts }
+    }),
+  )
+  await simulator.run()
+  expect(JSON.parse(`${simulator.records('OUT').at(-1)?.value}`)).toEqual({ N: rowCount })
+  expect(simulator.records('late')).toHaveLength(2)
+  expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(allowed)
 })
 
 it.each([
