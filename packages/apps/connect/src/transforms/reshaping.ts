@@ -2,10 +2,10 @@
 import { type ConnectRecord, DataError } from '@naru/connect-api'
 import { type DataSchema, type Field, isStruct, optional, Temporal, type Value } from '@naru/data'
 import { memoize, setOwn } from '@naru/data/internal'
-import { exposure, failingClosed, hidingVariants, visibleKey } from './hiding.ts'
 import { parsePath, syntaxKey } from './paths.ts'
 import { dataVariants, OptionError, transformation } from './plugin.ts'
 import {
+  addField,
   nullDefaultKey,
   type Path,
   perSchema,
@@ -64,71 +64,6 @@ export const valueToKey = transformation(
     return (record) => {
       if (record.value.value === null) throw new DataError('A tombstone has no fields for a key')
       return { ...record, key: keyOf(record.value, record) }
-    }
-  },
-)
-
-export const replaceField = hidingVariants(
-  'ReplaceField',
-  {
-    exclude: {
-      type: 'list',
-      default: '',
-      aliases: ['blacklist'],
-      documentation: 'Fields to remove.',
-    },
-    include: {
-      type: 'list',
-      default: '',
-      aliases: ['whitelist'],
-      documentation: 'If not empty, the only fields to keep.',
-    },
-    renames: {
-      type: 'list',
-      default: '',
-      format: { pattern: /^([^:,]+:[^:,]+(,|$))*$/, description: 'a list of old:new' },
-      documentation: 'Fields to rename, as `old:new`.',
-    },
-    ...nullDefaultKey,
-    ...visibleKey,
-  },
-  (config, context) => {
-    const { include, exclude, 'naru.visible.fields': visible } = config
-    const renames = new Map(config.renames.map((pair) => pair.split(':') as [string, string]))
-    const isKept = (name: string) =>
-      !exclude.includes(name) && (include.length === 0 || include.includes(name))
-    const subject = "ReplaceField's exclude"
-    // `exclude` takes the names before `renames`. A new name only frees the place of an old one.
-    const misnamed = [...renames].filter(
-      ([from, to]) => isKept(from) && exclude.includes(to) && !visible.includes(from),
-    )
-    const replace = perSchema(config, (schema) => ({
-      schema: withFields(schema, (fields) =>
-        fields
-          .filter(({ name }) => isKept(name))
-          .map((field) => ({ ...field, name: renames.get(field.name) ?? field.name })),
-      ),
-      convert(value) {
-        const struct: Struct = {}
-        for (const [name, item] of Object.entries(requireStruct(value))) {
-          if (isKept(name)) addField(struct, renames.get(name) ?? name, item)
-        }
-        return struct
-      },
-    }))
-    const paths = exclude.map((name) => [name])
-    const removes = include.length === 0 ? undefined : (name: string) => !isKept(name)
-    const hide = failingClosed({ subject, paths, visible, removes }, context, replace)
-    return (data, record) => {
-      for (const [from, to] of misnamed) {
-        if (
-          isStruct(data.value) &&
-          Object.hasOwn(data.value, from) &&
-          !Object.hasOwn(data.value, to)
-        )
-          throw exposure(subject, [to], [from], record.topic)
-      }
-      return hide(data, record)
     }
   },
 )
@@ -222,12 +157,6 @@ export const flatten = dataVariants(
       }
     }),
 )
-
-/** A schemaless object has no schema that would have shown the collision. */
-function addField(struct: Struct, name: string, value: Value): void {
-  if (Object.hasOwn(struct, name)) throw new DataError(`Field ${name} would exist twice`)
-  setOwn(struct, name, value)
-}
 
 function leavesOf(fields: readonly Field[]): Path[] {
   return fields.flatMap(({ name, schema }) =>

@@ -95,6 +95,12 @@ export function fieldValue(struct: Struct, name: string): Value {
   return (getOwn(struct, name) ?? null) as Value
 }
 
+/** A schemaless object has no schema that would have shown the collision. */
+export function addField(struct: Struct, name: string, value: Value): void {
+  if (Object.hasOwn(struct, name)) throw new DataError(`Field ${name} would exist twice`)
+  setOwn(struct, name, value)
+}
+
 /** The names that lead to a nested field. */
 export type Path = readonly string[]
 

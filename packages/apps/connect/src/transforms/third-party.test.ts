@@ -222,10 +222,13 @@ describe('other transformations', () => {
     expect(`${apply('GzipDecompress$Value', {}, plain(gzipSync('a')))?.value.value}`).toBe('a')
   })
 
-  it("Confluent's ReplaceField rejects the nested fields that it would not remove", () => {
+  it("Confluent's ReplaceField removes nested fields, and rejects their other uses", () => {
     const type = 'io.confluent.connect.transforms.ReplaceField$Value'
     expect(apply(type, { exclude: 'a' }, plain({ a: 1, b: 2 }))?.value.value).toEqual({ b: 2 })
-    expect(build(type, { exclude: 'user.ssn' }).problems).toHaveLength(1)
+    const user = plain({ user: { ssn: 1, id: 2 } })
+    expect(apply(type, { exclude: 'user.ssn' }, user)?.value.value).toEqual({ user: { id: 2 } })
+    expect(build(type, { include: 'user.id' }).problems).toHaveLength(1)
+    expect(build(type, { renames: 'user.id:id' }).problems).toHaveLength(1)
   })
 
   it("ExtractTimestamp reads the unit of Debezium's times from their schema", () => {

@@ -6,12 +6,12 @@ import { dropHeaders, headerFrom, insertHeader } from './headers.ts'
 import { icebergTransformations } from './iceberg.ts'
 import { maskField } from './mask-field.ts'
 import type { Plugin, Transform } from './plugin.ts'
+import { replaceField } from './replace-field.ts'
 import {
   extractField,
   flatten,
   hoistField,
   insertField,
-  replaceField,
   setSchemaMetadata,
   valueToKey,
 } from './reshaping.ts'

@@ -6,7 +6,8 @@ import { compileTimePattern, displayText, HiddenFields, memoize } from '@naru/da
 import { choice } from '../../config/connector-keys.ts'
 import { exposure, visibleKey } from '../hiding.ts'
 import { dataVariants, OptionError, parseOption, transformation, variants } from '../plugin.ts'
-import { flatten, replaceField } from '../reshaping.ts'
+import { replaceField } from '../replace-field.ts'
+import { flatten } from '../reshaping.ts'
 import { timestampTopics, topicFormatKey } from '../routing.ts'
 import { fieldValue, requireStruct } from '../structs.ts'
 import { timeInField } from '../timestamp-converter.ts'
@@ -197,15 +198,11 @@ const gzipDecompress = dataVariants(
 
 const renamed = (name: string) => name.replace(/^.*\./, `${confluentPackage}.`)
 
-/** Unlike Kafka's, Confluent's `ReplaceField` reads a dot as a path, which is not supported. */
-const topLevelReplaceField = replaceField.map((plugin): typeof plugin => ({
+/** Unlike Kafka's, Confluent's `ReplaceField` always reads a dot as a path. */
+const nestedReplaceField = replaceField.map((plugin): typeof plugin => ({
   ...plugin,
   name: renamed(plugin.name),
-  create(config, context) {
-    const key = ['include', 'exclude', 'renames'].find((each) => /[.`]/.test(`${config[each]}`))
-    if (key !== undefined) throw new OptionError(key, 'must name only top-level fields')
-    return plugin.create(config, context)
-  },
+  create: (config, context) => plugin.create({ ...config, 'field.syntax.version': 'v2' }, context),
 }))
 
 export const confluentTransformations = [
@@ -215,6 +212,6 @@ export const confluentTransformations = [
   flatten.map((plugin) => ({ ...plugin, name: renamed(plugin.name) })),
   gzipDecompress,
   messageTimestampRouter,
-  topLevelReplaceField,
+  nestedReplaceField,
   tombstoneHandler,
 ].flat()
