@@ -36,25 +36,32 @@ it.each([
   expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(isCombined)
 })
 
-it.each([true, false])('with a topic for late rows, rows are combined if allowed: %s', async (allowed) => {
-  const engine = await TestEngine.of(`CREATE STREAM s (g INT, v INT, ts TIMESTAMP,
+it.each([true, false])(
+  'with a topic for late rows, rows are combined if allowed: %s',
+  async (allowed) => {
+    const engine = await TestEngine.of(`CREATE STREAM s (g INT, v INT, ts TIMESTAMP,
     WATERMARK FOR ts AS ts) WITH (KAFKA_TOPIC = 's'); ${tumbling('SUM(v)')}`)
-  const [query] = engine.catalog.queries.values()
-  const runtime = { ...engine.runtime, combinesLateRows: allowed }
-  const { topology } = compilePersistentQuery(query!, runtime)
-  using simulator = new TaskSimulator(topology, { seed: 1, partitions: 1, lateRecordTopic: 'late' })
-  const times = [...Array(rowCount).keys(), 60_000, 1, 2]
-  simulator.produce(
-    times.map((ts) => {
-      const value = Buffer.from(JSON.stringify({ g: 1, v: 1, ts }))
-      return { topic: 's', key: null, value, timestamp: ts }
-    }),
-  )
-  await simulator.run()
-  expect(JSON.parse(`${simulator.records('OUT').at(-1)?.value}`)).toEqual({ N: rowCount })
-  expect(simulator.records('late')).toHaveLength(2)
-  expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(allowed)
-})
+    const [query] = engine.catalog.queries.values()
+    const runtime = { ...engine.runtime, combinesLateRows: allowed }
+    const { topology } = compilePersistentQuery(query!, runtime)
+    using simulator = new TaskSimulator(topology, {
+      seed: 1,
+      partitions: 1,
+      lateRecordTopic: 'late',
+    })
+    const times = [...Array(rowCount).keys(), 60_000, 1, 2]
+    simulator.produce(
+      times.map((ts) => {
+        const value = Buffer.from(JSON.stringify({ g: 1, v: 1, ts }))
+        return { topic: 's', key: null, value, timestamp: ts }
+      }),
+    )
+    await simulator.run()
+    expect(JSON.parse(`${simulator.records('OUT').at(-1)?.value}`)).toEqual({ N: rowCount })
+    expect(simulator.records('late')).toHaveLength(2)
+    expect(simulator.metrics.processedRecords < 1.5 * rowCount).toBe(allowed)
+  },
+)
 
 it.each([
   ['no key', null],

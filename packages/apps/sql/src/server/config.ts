@@ -40,7 +40,8 @@ export const queryKeys = {
   [deadLetterTopicKey]: {
     type: 'string',
     default: '',
-    documentation: 'An existing topic for the records that fail under the policy `dead-letter`.',
+    documentation:
+      'An existing topic for the records that fail under the policy `dead-letter`. If empty, `dlq.QUERY_ID` is created.',
   },
   [offsetResetKey]: {
     type: 'string',
@@ -127,7 +128,8 @@ export const queryKeys = {
   'naru.query.late.rows.topic': {
     type: 'string',
     default: '',
-    documentation: 'An existing topic to which a persistent query writes its late rows.',
+    documentation:
+      'An existing topic to which a persistent query writes its late rows. If empty, one with standard semantics gets a topic of its own.',
   },
   'ksql.streams.num.standby.replicas': {
     type: 'int',

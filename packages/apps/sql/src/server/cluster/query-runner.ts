@@ -92,7 +92,7 @@ export class QueryRunner {
   /** `errors`, for a caller who may not read the query's sources. */
   get publicErrors(): QueryRunner['errors'] {
     if (!this.#quotesRecord) return this.errors
-    const errorMessage = `A record could not be processed. EXPLAIN ${this.#query.id} shows the reason, and how to continue, to those who may read its sources`
+    const errorMessage = `A record could not be processed\nHint: EXPLAIN ${this.#query.id} shows the reason, and how to continue, to those who may read its sources`
     return this.errors.map(({ timestamp }) => ({ errorMessage, timestamp }))
   }
 
