@@ -20,7 +20,7 @@ it.each([
     'TERMINATE ALL',
   ],
   [
-    "CREATE TABLE c WITH (kafka_topic = 'x', FORMAT = 'JSON') AS SELECT k, SUM(v) FROM a GROUP BY k",
+    "CREATE TABLE c WITH (kafka_topic = 'x', FORMAT = 'JSON') AS SELECT k, MAX(v) FROM a GROUP BY k",
     "CREATE TABLE C_V6 WITH (FORMAT = 'JSON', KAFKA_TOPIC = 'x_V6') AS SELECT k,",
     'DROP TABLE c',
   ],

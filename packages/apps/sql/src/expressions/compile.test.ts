@@ -71,7 +71,7 @@ describe('an expression', () => {
     ['CAST(1.005 AS DECIMAL(3, 2))', '1.01: DECIMAL(3, 2)'],
     ['CAST(-2147483648.9e0 AS INT)', '-2147483648: INTEGER'],
     ['CAST(1e7 AS STRING)', '1.0E7: STRING'],
-    ["CAST('2024-01-01T01:00+01:00' AS TIMESTAMP)", '2024-01-01T00:00:00.000: TIMESTAMP'],
+    ["CAST('2024-01-01T01:00+01:00' AS TIMESTAMP)", '2024-01-01T00:00:00.000: TIMESTAMP(3)'],
     [
       'TRANSFORM(ARRAY[1, 2], x => REDUCE(ARRAY[10, 20], x, (s, y) => s + x * y))',
       '[31, 62]: ARRAY<INTEGER>',

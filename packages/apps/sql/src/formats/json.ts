@@ -3,7 +3,7 @@ import type { Serde } from '@naru/client'
 import { parseJson } from '@naru/data'
 import type { Format } from '../catalog/source.ts'
 import type { SqlType } from '../types/sql-type.ts'
-import { formatDouble } from '../types/text.ts'
+import { formatDecimal, formatDouble } from '../types/text.ts'
 import type { Decimal, Row, SqlMap, SqlValue } from '../types/value.ts'
 import { mapKeyOf } from './data-model.ts'
 import { readerOf } from './reader.ts'
@@ -38,7 +38,7 @@ function presentWriterOf(type: SqlType, format: Format): (value: never) => strin
     case 'DOUBLE':
       return (value: number) => (Number.isFinite(value) ? formatDouble(value) : `"${value}"`)
     case 'DECIMAL':
-      return (value: Decimal) => value.toFixed(type.scale)
+      return (value: Decimal) => formatDecimal(value, type.scale)
     case 'ARRAY': {
       const item = writerOf(type.item, format)
       return (items: Row) => `[${items.map(item)}]`

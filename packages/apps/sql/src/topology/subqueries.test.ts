@@ -266,7 +266,7 @@ it.each([
   expect((await engine.rejection(`CREATE STREAM out AS ${query}`)).message).toContain(reason)
 })
 
-it('INSERT INTO does not narrow a number', async () => {
-  const query = 'INSERT INTO bids SELECT id, item, ROWTIME price FROM bids WHERE id < 0'
+it('INSERT INTO does not round a number', async () => {
+  const query = 'INSERT INTO bids SELECT id, item, ROWTIME * 0.5 price FROM bids WHERE id < 0'
   expect((await engine.rejection(query)).code).toBe('SCHEMA_MISMATCH')
 })

@@ -11,7 +11,7 @@ export function formatValue(value: SqlValue, type: SqlType, semantics?: Semantic
     case 'DOUBLE':
       return formatDouble(value as number)
     case 'DECIMAL':
-      return (value as Decimal).toFixed(type.scale)
+      return formatDecimal(value as Decimal, type.scale)
     case 'BYTES':
       return (value as Buffer).toString('base64')
     case 'DATE':
@@ -40,6 +40,10 @@ export function formatValue(value: SqlValue, type: SqlType, semantics?: Semantic
       return String(value)
   }
 }
+
+/** Without an argument, `toFixed` skips the rounding, which an integer does not need. */
+export const formatDecimal = (value: Decimal, scale: number) =>
+  scale === 0 && value.isInteger() ? value.toFixed() : value.toFixed(scale)
 
 /** Java's `Double.toString`: `1.0`, `1.0E7`. */
 export function formatDouble(value: number): string {
