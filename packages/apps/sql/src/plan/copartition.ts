@@ -67,8 +67,9 @@ export function copartition(
     const step = isPreserved ? input.step : withoutNullKeys(input)
     if (keepsKey(input) && hashesAlike(step.key, target)) {
       const key = { ...step.key, isOpaque: false }
-      // Without `repartitionsInput`, the join of the DSL adds the repartition topic by itself.
-      if (decisions.repartitionsInput && steps.readsInput(step))
+      // Without `repartitionsInput`, the join of the DSL adds the repartition topic by itself. But
+      // the NULL keys of a full join bypass that join, which would thus be in its input's task.
+      if ((decisions.repartitionsInput || type === 'OUTER') && steps.readsInput(step))
         return steps.repartition(step, key, `${name}-${side}`, isPreserved)
       return step.key.isOpaque ? { ...step, key } : step
     }
