@@ -34,7 +34,7 @@ beforeAll(async () => {
 })
 afterAll(() => resources.disposeAsync())
 
-/** Sends a record for each key to its partition by CRC32, as librdkafka does, or else by murmur2. */
+/** Sends a record for each key. CRC32 is the partitioner of librdkafka. */
 async function send(topic: string, value: object, by: 'crc32' | 'murmur2', timestamp = Date.now()) {
   await using producer = client.producer()
   const recordOf = (key: string) => ({

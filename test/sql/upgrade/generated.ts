@@ -5,8 +5,9 @@ import type {
   TaskSimulator,
 } from '../../../packages/sdk/streams/src/testing/task-simulator.ts'
 import type { BatchEngine } from '../differential/batch-engine.ts'
-import { differenceOf, generateCase } from '../differential/compare.ts'
+import { generateCase } from '../differential/compare.ts'
 import { dayMs, type Source, spanMs, startTime, type Workload } from '../differential/data.ts'
+import { differenceOf } from '../differential/difference.ts'
 import { Placement } from '../differential/placement.ts'
 import type { Query } from '../differential/queries.ts'
 import { declaredVersions, register } from '../differential/schemas.ts'

@@ -1,7 +1,7 @@
 /**
- * `node test/sql/upgrade/main.ts CHECKOUT` stops generated queries of the release in CHECKOUT, continues
- * them with this one, and exits with 1 if a result differs from DuckDB's. CHECKOUT has commit
- * 3ba5e85d3 or a later one, and its installed dependencies.
+ * `node test/sql/upgrade/main.ts CHECKOUT` stops generated queries of the release in CHECKOUT,
+ * continues them with this one, and exits with 1 if a result differs from DuckDB's. CHECKOUT has
+ * commit 3ba5e85d3 or a later one, and its installed dependencies.
  *
  * With `--record`, it writes the recordings of that release for `upgrade.test.ts` instead.
  */

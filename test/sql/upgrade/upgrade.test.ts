@@ -46,8 +46,8 @@ async function followErrors(stored: readonly string[]): Promise<string[]> {
 }
 
 /**
- * If this fails, a change of the planner or the DSL would orphan stored state. Make the change depend
- * on a new decision (catalog/decisions.ts in @naru/sql). Never record a released version again.
+ * If this fails, a change of the planner or the DSL would orphan stored state. Make it depend on
+ * a new decision (catalog/decisions.ts in @naru/sql). Never record a released version again.
  */
 function expectLayout(actual: ReturnType<typeof layoutOf>, recorded: Recording, release: Release) {
   const { stores, repartitionTopics = [] } = recorded

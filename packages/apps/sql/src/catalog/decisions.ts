@@ -1,10 +1,11 @@
 /**
- * A stored query is planned again from its text at each start, possibly by a later release. Wherever
- * releases lay out state or compute results differently, the planner therefore follows the
+ * A stored query is planned again from its text at each start, possibly by a later release.
+ * Wherever releases lay out state or compute results differently, the planner therefore follows the
  * *decisions* of the release that created the query. No other module compares state versions.
  *
- * To change such behavior, add a field. Give it the former behavior in `version5`, which also
- * applies to every query that was stored without the field. Never rename or remove a field.
+ * To change such behavior, add a field, and read it from the context of the planner or the
+ * topology. Give it the former behavior in `version5`, which also applies to every query that was
+ * stored without the field. Never rename or remove a field.
  */
 
 /** Plain JSON. Each field is a boolean, a number or a string. */

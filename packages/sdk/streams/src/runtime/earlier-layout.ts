@@ -6,12 +6,11 @@
  */
 import type { TaskOffset } from '../processor/ports.ts'
 import { mergedTimesOf } from '../processor/watermarks.ts'
-import { closure, topicsOf } from '../topology/graph.ts'
+import { closure, type InheritedPlacement, topicsOf } from '../topology/graph.ts'
 import {
   copiesInput,
   groupOf,
   type Inheritance,
-  type InheritedPlacement,
   nodesBefore,
   partitioners,
   readerOf,

@@ -5,7 +5,6 @@
 import type { Deserializer, Serializer } from '@naru/client'
 import { TopologyError } from '../errors.ts'
 import type { StoreDefinition } from '../state/store-definition.ts'
-import type { InheritedPlacement } from './inherited-placement.ts'
 import type { ProcessorSupplier, StreamRecord } from './processor-api.ts'
 
 /** The options of `Topology.addSource`. */
@@ -105,6 +104,21 @@ export interface ProcessorNode {
   readonly supplier: ProcessorSupplier
   readonly stores: readonly string[]
   readonly timing: ProcessorTiming
+}
+
+/** See inherited-placement.ts. The manifest stores it as JSON. */
+export interface InheritedPlacement {
+  /** With `unknown`, a record stays in the partition that its producer has chosen. */
+  readonly partitioner: 'murmur2' | 'crc32' | 'fnv1a' | 'unknown'
+  /** The partition count of the input when the state was built. */
+  readonly inputPartitions: number
+  /** That of the repartition topic. It is higher if the state shared its tasks with wider input. */
+  readonly partitions: number
+  /**
+   * Whether the key of the input record is hashed, rather than the bytes that the sink writes. The
+   * two can differ, as in the schema ID of an Avro key.
+   */
+  readonly hashesInput: boolean
 }
 
 export interface SinkNode extends SinkOptions {

@@ -7,7 +7,7 @@
 import { crc32 } from 'node:zlib'
 import { partitionForKey } from '@naru/client'
 import { TopologyError } from '../errors.ts'
-import { closure, storesOf, type TopologyNode, topicsOf } from './graph.ts'
+import { closure, type InheritedPlacement, storesOf, type TopologyNode, topicsOf } from './graph.ts'
 import type { Subtopology, TopologyPlan } from './plan.ts'
 
 /** Sarama takes the hash as a signed number, and the absolute value of the remainder. */
@@ -19,21 +19,6 @@ export const partitioners = {
   murmur2: partitionForKey,
   crc32: (key: Buffer, count: number) => crc32(key) % count,
   fnv1a: (key: Buffer, count: number) => Math.abs(fnv1a(key) % count),
-}
-
-/** Stored in the manifest as JSON. */
-export interface InheritedPlacement {
-  /** With `unknown`, a record stays in the partition that its producer has chosen. */
-  readonly partitioner: keyof typeof partitioners | 'unknown'
-  /** The partition count of the input when the state was built. */
-  readonly inputPartitions: number
-  /** That of the repartition topic. It is higher if the state shared its tasks with wider input. */
-  readonly partitions: number
-  /**
-   * Whether the key of the input record is hashed, rather than the bytes that the sink writes. The
-   * two can differ, as in the schema ID of an Avro key.
-   */
-  readonly hashesInput: boolean
 }
 
 /** By repartition topic. */
