@@ -68,8 +68,10 @@ export function copartition(
     if (keepsKey(input) && hashesAlike(step.key, target)) {
       const key = { ...step.key, isOpaque: false }
       // Without `repartitionsInput`, the join of the DSL adds the repartition topic by itself. But
-      // the NULL keys of a full join bypass that join, which would thus be in its input's task.
-      if ((decisions.repartitionsInput || type === 'OUTER') && steps.readsInput(step))
+      // the NULL keys of a full join bypass that join, which would thus be in its input's task. And
+      // a right join exchanges its sides, so the topic would get the name of the other side's.
+      const isExplicit = decisions.repartitionsInput || type === 'OUTER' || type === 'RIGHT'
+      if (isExplicit && steps.readsInput(step))
         return steps.repartition(step, key, `${name}-${side}`, isPreserved)
       return step.key.isOpaque ? { ...step, key } : step
     }
