@@ -27,8 +27,6 @@ import { planQuery, recordOf, rowsOf, scriptOf } from './streaming-engine.ts'
 
 /** The cases that share a cluster and its fault. */
 const casesPerCluster = 5
-/** Lets the queries start, and write some state. */
-const workMs = 5000
 const faultMs = 10_000
 /** Exceeds the longest wait of a query for the producers of a failed leader. */
 const resultTimeoutMs = 240_000
@@ -68,10 +66,14 @@ async function runTogether(cases: readonly ServedCase[], random: SeededRandom): 
   const send = (part: Part) => producer.sendAll(cases.flatMap((each) => each.recordsOf(part)))
   await send('tables')
   await send('first half')
-  await sleep(workMs + random.below(3000))
+  const directories = () => globSync(`${stateDir}/*/0`)
+  const deadline = performance.now() + resultTimeoutMs
+  while (directories().length < cases.length && performance.now() < deadline)
+    await sleep(pollIntervalMs)
+  await sleep(random.below(5000))
   await server.terminate(random.pick(['SIGTERM', 'SIGKILL']))
-  for (const directory of globSync(`${stateDir}/*/0`)) damageFile(directory, random)
-  await startServer()
+  for (const directory of directories()) damageFile(directory, random)
+  const restarted = await startServer()
   await sleep(random.below(3000))
 
   const [fault, victim] = [random.pick(faults), random.pick(cluster.brokers)]
@@ -84,7 +86,9 @@ async function runTogether(cases: readonly ServedCase[], random: SeededRandom): 
     ),
   ])
   await send('heartbeats')
-  return await Promise.all(cases.map((each) => each.outcomeOn(client, fault)))
+  const outcomes = await Promise.all(cases.map((each) => each.outcomeOn(client, fault)))
+  const rebuilt = restarted.events('streams-state-damaged').length > 0 ? ['rebuilt state'] : []
+  return outcomes.map((it) => ({ ...it, conditions: [...it.conditions, ...rebuilt] }))
 }
 
 /** A server's clock cannot be set, and the ids of the schemas are not known in advance. */
