@@ -22,7 +22,7 @@ export async function withoutFormulas(
 }
 
 function escaped(text: string): string {
-  const matches = (pattern: string) => `regexp_matches(${text}, ${quoteText(pattern)})`
+  const matches = ({ source }: RegExp) => `regexp_matches(${text}, ${quoteText(source)})`
   const isFormula = `${matches(formulaPattern)} AND NOT ${matches(negativeNumberPattern)}`
   return `CASE WHEN ${isFormula} THEN '''' || ${text} ELSE ${text} END`
 }
