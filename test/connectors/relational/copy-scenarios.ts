@@ -82,6 +82,22 @@ export function copyScenarios(createDatabase: () => Promise<TestDatabase>): void
     ])
   })
 
+  it('writes no excluded column under another spelling or a new name, in any task', async () => {
+    await using db = await createDatabase()
+    const put = (excluded: string, record: SinkInput) =>
+      db.sink({ ...evolving, 'field.exclude.list': excluded }, tolerant).put([record])
+    const first = at(1)('c', { id: 1, a: 'a', ssn: 'secret' })
+    await expect(put('SSN', first)).rejects.toMatchObject(stopped('leave the field ssn'))
+    await put('ssn', first)
+    await put('ssn', at(2)('c', { id: 1, a: 'a', ssn: 'secret', b: 'b' }))
+    const renamed = at(3, reload(3))('c', { id: 1, a: 'a', tax: 'secret', b: 'b' })
+    await expect(put('ssn', renamed)).rejects.toMatchObject(stopped('the new column tax'))
+    await put('ssn,tax', renamed)
+    await put('ssn,tax', at(4, reload(3))('c', { id: 1, a: 'a', b: 'b' }))
+    await put('ssn,tax', at(5, reload(3))('c', { id: 1, a: 'a', b: 'b', c: 'c' }))
+    expect(JSON.stringify(await db.sql(rows))).not.toContain('secret')
+  })
+
   it('never takes one key for another in a copy that ignores case', async () => {
     await using db = await createDatabase()
     const isPostgres = db.dialect.namespace === 'public'

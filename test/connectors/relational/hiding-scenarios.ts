@@ -74,6 +74,38 @@ export function hidingScenarios({
     },
   )
 
+  it.each([
+    ['copies', {}],
+    ['appends', { 'insert.mode': 'insert', 'delete.enabled': 'false' }],
+  ])('a sink that %s omits an excluded column, or stops', async (mode, config) => {
+    await using copy = await startSource('Postgres', create('users'))
+    const { source, target } = copy
+    const path = `/connectors/${target.name}`
+    const exclude = (list: string) =>
+      cluster().call(`PATCH ${path}/config`, { 'field.exclude.list': list })
+    const status = async () => JSON.stringify((await cluster().tasks(target.name)) ?? [])
+    const expectStop = (text: string) => until(async () => expect(await status()).toContain(text))
+    const rows = async () => JSON.stringify(await target.sql('SELECT * FROM users'))
+    const resume = async (list: string, id: number) => {
+      await exclude(list)
+      if (mode === 'appends') await cluster().call(`POST ${path}/restart?includeTasks=true`)
+      await until(async () => expect(await rows()).toContain(`"id":${id}`))
+      expect(await rows()).not.toContain(secret)
+    }
+    await cluster().waitForValues(copy.topicOf('users'), 1)
+    await copy.startSink({ ...config, 'field.exclude.list': `${copy.topicOf('user')}:ssn` })
+    await expectStop('receives no topic')
+    await resume('ssn', 1)
+
+    await cluster().call(`PUT ${path}/stop`)
+    await until(async () => expect(await status()).toBe('[]'))
+    await source.sql(`ALTER TABLE users RENAME ssn TO tax;
+      INSERT INTO users VALUES (2, 'n', '${secret}')`)
+    await cluster().call(`PUT ${path}/resume`)
+    await expectStop('may be in the new column tax')
+    await resume('ssn,tax', 2)
+  })
+
   it('an exclusion without effect stops the table that it names', async () => {
     const tables = ['other', 'typo', 'keyed']
     await using copy = await startSource(

@@ -43,6 +43,12 @@ export interface SinkTask {
    * truncations, so that a reload makes all earlier records unnecessary.
    */
   readonly revisionOf?: ((record: SinkRecord) => TableRevision | undefined) | undefined
+  /**
+   * After each `open`, receives each topic's last row before the new partitions' offsets, for a
+   * task that compares a record with earlier ones. The row must not be written. A `ConnectError`
+   * is ignored unless it is retriable.
+   */
+  readonly recall?: ((record: SinkRecord) => void) | undefined
 }
 
 /** What the worker provides to a sink task. */
@@ -91,6 +97,11 @@ export interface SinkTaskContext<Keys> extends TaskContext<Keys> {
    * A task that stores offsets needs it, because a recreated topic starts again at offset 0.
    */
   topicId(topic: string): Promise<string | undefined>
+  /**
+   * Whether the connector's transforms give this name to a topic that it consumes, or leave it.
+   * False for a name that they take from a record's contents.
+   */
+  receivesTopic?(topic: string): Promise<boolean>
   /** Asks the cluster for the number of a topic's partitions, or 0 if it does not exist. */
   partitionCount(topic: string): Promise<number>
   /**

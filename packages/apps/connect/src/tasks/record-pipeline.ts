@@ -5,6 +5,7 @@ import {
   type ConnectHeader,
   type ConnectRecord,
   type SinkRecord,
+  type SinkTask,
 } from '@naru/connect-api'
 import { type Converter, nullData } from '@naru/data'
 import type { RecordPart } from '../config/converter-config.ts'
@@ -71,11 +72,13 @@ export class RecordPipeline {
 
   /**
    * Shows the transforms a record that an earlier run has passed, so that they notice if the next
-   * one has another name for a hidden field (renamed-fields.ts). It may have been skipped.
+   * one has another name for a hidden field (renamed-fields.ts). The task gets it next, if it asks
+   * for it. The record may have been skipped.
    */
-  async recall(record: ConsumedRecord): Promise<void> {
+  async recall(record: ConsumedRecord, task: Pick<SinkTask, 'recall'>): Promise<void> {
     try {
-      await this.#decode(record, skippingInvalid)
+      const decoded = await this.#decode(record, skippingInvalid)
+      if (decoded !== null) task.recall?.(decoded)
     } catch (error) {
       if (isTransient(error) || !(error instanceof ConnectError || isInvalidData(error)))
         throw error

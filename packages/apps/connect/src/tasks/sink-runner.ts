@@ -33,6 +33,7 @@ import { BacklogWaits } from './backlog-waits.ts'
 import { describeRecord, ErrorHandler } from './error-handler.ts'
 import { isTransient, messageOf } from './failures.ts'
 import { lastPassedRows } from './passed-records.ts'
+import { receivesTopic } from './received-topics.ts'
 import { type Decoded, RecordPipeline } from './record-pipeline.ts'
 import { openReporter, type Report } from './reporter.ts'
 import { gapError, isLoss, requiresAllRecords, startPositionOf } from './sink-gaps.ts'
@@ -148,6 +149,7 @@ class SinkRunner {
       topicId: async (topic) => (await this.#run.client.admin.findTopic(topic))?.topicId,
       partitionCount: async (topic) =>
         (await client.admin.findTopic(topic))?.partitions.length ?? 0,
+      receivesTopic: (topic) => receivesTopic(this.#run, topic),
       afterBacklog: (record, id, action) => this.#waits.add(record, id, action),
       checkOffset: (stored) => checkStoredOffset(this.#guard, context.connectorName, stored),
     })
@@ -247,8 +249,9 @@ class SinkRunner {
     this.#tables.open(opened)
     const positions = { assigned: partitions, supplied, committed }
     await this.#commitOffsets(await checkPositions(this.#guard, spec.connector, positions))
-    if (!this.#pipeline.hidesFields) return
-    for (const row of await lastPassedRows(this.#run, opened)) await this.#pipeline.recall(row)
+    if (!this.#pipeline.hidesFields && task.recall === undefined) return
+    const rows = await lastPassedRows(this.#run, opened)
+    for (const row of rows) await this.#pipeline.recall(row, task)
   }
 
   /** Unlike other calls, this one also reaches a task that has failed. */

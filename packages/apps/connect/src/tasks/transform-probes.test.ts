@@ -1,7 +1,7 @@
 import type { RawConfig } from '@naru/connect-api'
 import { expect, it } from 'vitest'
 import { buildTransforms } from '../transforms/index.ts'
-import { visibilityTest } from './transform-probes.ts'
+import { routedTopic, visibilityTest } from './transform-probes.ts'
 
 const v2 = { 'field.syntax.version': 'V2' }
 const unwrap = (more = {}) => ({ type: 'ExtractNewRecordState', ...more })
@@ -16,7 +16,7 @@ const predicates = {
   'predicates.tagged.name': 'tag',
 }
 
-function testOf(steps: readonly RawConfig[]) {
+function chainOf(steps: readonly RawConfig[]) {
   const entries = steps.flatMap((step, index) =>
     Object.entries(step).map(([key, value]) => [`transforms.t${index}.${key}`, value]),
   )
@@ -24,8 +24,15 @@ function testOf(steps: readonly RawConfig[]) {
   const config = { transforms, ...predicates, ...Object.fromEntries(entries) }
   const chain = buildTransforms(config, 'source')
   expect(chain.problems).toEqual([])
-  return visibilityTest(chain.steps)
+  return chain.steps
 }
+
+const testOf = (steps: readonly RawConfig[]) => visibilityTest(chainOf(steps))
+
+it('tells the name of a topic after the transforms', () => {
+  const steps = chainOf([unwrap(), route])
+  expect(['db.users', 'other'].map((it) => routedTopic(steps, it))).toEqual(['users', 'other'])
+})
 
 it.each<[RawConfig[]]>([
   [[mask('before.ssn,after.ssn', v2)]],

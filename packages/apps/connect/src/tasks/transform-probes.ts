@@ -1,4 +1,4 @@
-/** Tells a source what its transforms do with change events, by trying them on made-up ones. */
+/** Tells a task what its transforms do with change events, by trying them on made-up ones. */
 import type { ConnectRecord, SourceTaskContext, Transform } from '@naru/connect-api'
 import { isStruct, nullData, type Value } from '@naru/data'
 import type { TransformStep } from '../transforms/index.ts'
@@ -25,6 +25,13 @@ export function outboxTest(steps: readonly TransformStep[]): (topic: string) => 
   const hasRouter = steps.some(({ className }) => className.endsWith('EventRouter'))
   const known = new Map<string, boolean>()
   return (topic) => hasRouter && known.getOrInsertComputed(topic, test)
+}
+
+/** The name that a topic's change events have after the steps, unless their contents decide. */
+export function routedTopic(steps: readonly TransformStep[], topic: string): string {
+  const value = { before: null, after: {}, source: {}, op: 'c' }
+  const probe: ConnectRecord = { topic, key: nullData, value: { schema: null, value } }
+  return steps.reduce((record, { apply }) => attempt(apply, record) ?? record, probe).topic
 }
 
 const marker = '__naru_probe'

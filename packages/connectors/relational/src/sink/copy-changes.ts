@@ -13,6 +13,7 @@ import { type Alteration, alter, combine, isApplied, planAlteration } from './al
 import {
   type CopyState,
   keepsEarlierRows,
+  namesOf,
   neededNames,
   othersOf,
   stateOf,
@@ -20,9 +21,10 @@ import {
   type Transition,
   transition,
 } from './copy-state.ts'
+import { checkRenames } from './exclusion-guard.ts'
 import { guessRenames, restoreIndexes } from './kept-indexes.ts'
 import { LoadTable } from './load-table.ts'
-import { isSelected, type RowChange, rowChange } from './row-change.ts'
+import { columnsOf, isSelected, type RowChange, rowChange } from './row-change.ts'
 import type { Policy, SinkConfig } from './sink-config.ts'
 import { quoteTable, type SinkDatabase } from './sink-database.ts'
 import { findColumn, type SinkTables, type Table } from './sink-tables.ts'
@@ -81,6 +83,10 @@ export class CopyChanges {
     const { database, tables, config, policy } = this.#context
     const follows = policy.keepsCopies && change.version !== undefined
     const old = stateOf(copy.states, record, change)
+    if (old?.columns.excluded && (change.version?.version ?? 0) > old.columns.version) {
+      const before = [...namesOf(old), ...old.columns.excluded]
+      checkRenames(config, record, before, columnsOf(record) ?? before)
+    }
     let table = await this.#describe()
     if (follows && old === undefined) await this.#requireBaseline(copy, table, record)
     if (follows && table.columns.length === 0 && change.fields) {

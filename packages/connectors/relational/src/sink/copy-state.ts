@@ -42,6 +42,8 @@ export interface SourceField {
 interface Fields {
   readonly version: number
   readonly fields: readonly SourceField[]
+  /** The fields that `field.exclude.list` omits, so that any task notices their renaming. */
+  readonly excluded?: readonly string[] | undefined
 }
 
 /**
@@ -150,7 +152,11 @@ export function isReady(
   if (change.fields === undefined || version < state.columns.version) return true
   // Fields can appear without a new version, if the config of a connector or transform changes.
   const names = namesOf(state)
-  return version === state.columns.version && change.fields.every(({ name }) => names.has(name))
+  return (
+    version === state.columns.version &&
+    change.fields.every(({ name }) => names.has(name)) &&
+    (change.excluded?.every((name) => state.columns.excluded?.includes(name)) ?? true)
+  )
 }
 
 /**
@@ -232,7 +238,7 @@ export function transition(
   const state = {
     ...advanced,
     key: follow(old.key, key, event.version, cleared),
-    columns: follow(old.columns, columns, event.version, refilled),
+    columns: follow(old.columns, columns, event.version, refilled, change.excluded),
   }
   assert(
     isReady([state], origin, change, policy),
@@ -307,6 +313,7 @@ function follow(
   shown: readonly RecordField[] | undefined,
   version: number,
   refilled: number,
+  omitted: readonly string[] = [],
 ): Fields {
   if (shown === undefined || version < old.version) return old
   const known = new Map(old.fields.map((field) => [field.name, field]))
@@ -315,7 +322,9 @@ function follow(
     const kept = refilled > old.version ? undefined : known.get(field.name)
     fields.set(field.name, kept?.type ? kept : sourceFieldOf(field))
   }
-  return { version, fields: [...fields.values()] }
+  const earlier = version === old.version ? (old.excluded ?? []) : []
+  const excluded = [...new Set([...earlier, ...omitted])]
+  return { version, fields: [...fields.values()], ...(excluded.length > 0 && { excluded }) }
 }
 
 /** The round trip through JSON drops undefined properties, so the field equals its stored form. */

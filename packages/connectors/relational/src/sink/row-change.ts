@@ -31,6 +31,8 @@ export interface RowChange {
   readonly cells: readonly Cell[]
   /** The fields that a row of this version has, besides any in `key`. Undefined if not shown. */
   readonly fields: readonly RecordField[] | undefined
+  /** The row's other fields that `field.exclude.list` has. */
+  readonly excluded?: readonly string[] | undefined
   readonly version: TableVersion | undefined
   /** Whether the record is known to come from the log of a database. */
   readonly isCaptured: boolean
@@ -85,7 +87,8 @@ export function rowChange(record: SinkRecord, config: SinkConfig): RowChange | s
   if (key.length + cells.length === 0) throw new DataError('The record has no fields to write')
   const declared = row !== record.value && row.schema?.type === 'struct' ? row.schema : undefined
   const fields = op === 'write' ? cells : declared?.fields.filter(isWritten)
-  return { op, key, cells, fields, version, isCaptured }
+  const excluded = excludedAmong(op === 'write' ? values : declared?.fields, record.topic, config)
+  return { op, key, cells, fields, excluded, version, isCaptured }
 }
 
 /**
@@ -106,8 +109,30 @@ function requireKey<T>(version: TableVersion | undefined, config: SinkConfig, re
 /** Whether `fields.whitelist` and `field.exclude.list` let a field of the value through. */
 export function isSelected(name: string, topic: string, config: SinkConfig): boolean {
   const { 'fields.whitelist': included, 'field.exclude.list': excluded } = config
-  const isIn = (list: readonly string[]) => list.includes(name) || list.includes(`${topic}:${name}`)
-  return (included.length === 0 || isIn(included)) && (excluded.length === 0 || !isIn(excluded))
+  return (
+    (included.length === 0 || isListed(name, topic, included)) && !isListed(name, topic, excluded)
+  )
+}
+
+/** Whether a list has a field, as `FIELD` or as `TOPIC:FIELD`. */
+export function isListed(name: string, topic: string, list: readonly string[]): boolean {
+  return list.length > 0 && (list.includes(name) || list.includes(`${topic}:${name}`))
+}
+
+function excludedAmong(
+  fields: readonly RecordField[] | undefined,
+  topic: string,
+  { 'field.exclude.list': list }: SinkConfig,
+): string[] | undefined {
+  if (list.length === 0) return undefined
+  return fields?.flatMap(({ name }) => (isListed(name, topic, list) ? name : []))
+}
+
+/** The names of all fields of a record's row. Undefined if it does not show them. */
+export function columnsOf({ value }: SinkRecord): string[] | undefined {
+  if (value.value === null) return undefined
+  const { row } = unwrap(value)
+  return (row.schema?.type === 'struct' ? row.schema.fields : fieldsOf(row))?.map((it) => it.name)
 }
 
 /**

@@ -56,6 +56,12 @@ export const sinkKeys = {
     default: '',
     documentation: 'The value fields to omit, each as `FIELD` or `TOPIC:FIELD`.',
   },
+  'naru.visible.fields': {
+    type: 'list',
+    default: '',
+    documentation:
+      'Fields that [could be an excluded one](#excluded-fields) but may be written, in the same form.',
+  },
   'delete.enabled': {
     type: 'string',
     default: '',

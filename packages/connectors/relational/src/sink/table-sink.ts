@@ -18,6 +18,7 @@ import { isAbsent } from '../capture/reread.ts'
 import { revisionOf } from '../capture/table-revision.ts'
 import { sourceNameOf } from '../capture/table-version.ts'
 import { AbandonedLoads } from './abandoned-loads.ts'
+import { ExclusionGuard } from './exclusion-guard.ts'
 import { type Cell, type RowChange, rowChange, withCounts } from './row-change.ts'
 import { policyOf, type sinkKeys } from './sink-config.ts'
 import type { SinkDatabase } from './sink-database.ts'
@@ -54,6 +55,7 @@ type Context = Pick<
   | 'setAside'
   | 'checkNewCopy'
   | 'droppedTables'
+  | 'receivesTopic'
 >
 
 /** The changes of a batch that are neither written nor reported yet, in order. */
@@ -76,7 +78,9 @@ type Bind = (cell: Cell) => string
 /** Applies each batch of records in order, in one transaction. */
 export class TableSink implements SinkTask {
   readonly revisionOf: SinkTask['revisionOf']
+  readonly recall: SinkTask['recall']
   readonly #context: Context
+  readonly #guard: ExclusionGuard | undefined
   readonly #isolation: TableIsolation
   readonly #database: SinkDatabase
   readonly #tables: SinkTables
@@ -88,6 +92,8 @@ export class TableSink implements SinkTask {
     const { keepsCopies, truncates } = policyOf(context.config)
     this.revisionOf = keepsCopies && truncates ? revisionOf : undefined
     this.#context = context
+    this.#guard = ExclusionGuard.of(context)
+    this.recall = this.#guard?.follow.bind(this.#guard)
     this.#isolation = new TableIsolation(context, database, (records) => this.#write(records))
     this.#database = database
     this.#tables = new SinkTables(database, context)
@@ -122,9 +128,11 @@ export class TableSink implements SinkTask {
     }
   }
 
-  #parse(record: SinkRecord): void {
+  async #parse(record: SinkRecord): Promise<void> {
     const { config, reportDropped } = this.#context
+    this.#guard?.follow(record)
     const change = rowChange(record, config)
+    if (this.#guard && typeof change !== 'string') await this.#guard.check(record, change)
     const name = typeof change === 'string' ? '' : tableNameOf(config['table.name.format'], record)
     if (typeof change === 'string') reportDropped(record, change)
     else if (name === undefined) reportDropped(record, 'a tombstone names no table')
