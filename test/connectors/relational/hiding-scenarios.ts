@@ -106,6 +106,21 @@ export function hidingScenarios({
     await resume('ssn,tax', 2)
   })
 
+  it('a renamed table with an excluded column keeps that reason for being set aside', async () => {
+    await using copy = await startSource('Postgres', create('moved'), {
+      'column.exclude.list': 'public.moved.ssn',
+    })
+    const { source, topicOf } = copy
+    await cluster().waitForValues(topicOf('moved'), 1)
+    // The new table's row is sent only after a reading of the catalog that follows the rename.
+    await source.sql(`ALTER TABLE moved RENAME TO moved_to; ${create('first')}`)
+    await cluster().waitForValues(topicOf('first'), 1)
+    await expectSetAside(source.name, 'moved_to')
+    expect((await setAsideIn(source.name))['moved_to']).toMatchObject({
+      reason: expect.stringContaining('column.exclude.list hides public.moved.ssn'),
+    })
+  })
+
   it('an exclusion without effect stops the table that it names', async () => {
     const tables = ['other', 'typo', 'keyed']
     await using copy = await startSource(

@@ -294,7 +294,9 @@ export class CatalogWatcher {
   /** A table with a full identity is published even without a key, which a reload would need. */
   async #reportUnreadRows(name: string, { parts }: TableFacts): Promise<void> {
     const { versions } = this.#log
-    if (versions.stateOf(name)?.shape?.isReadable !== false) return
+    const shape = versions.stateOf(name)?.shape
+    // A problem of the shape, such as a hidden column, is already reported with its own remedy.
+    if (shape?.isReadable !== false || shape.problem !== undefined) return
     for (const { oid } of parts) {
       if (await this.#isEmpty(oid)) continue
       const message = `Table ${name} may have rows from before it was published, and the source did not read them again`
