@@ -1,3 +1,4 @@
+import { silentLogger } from '@naru/base'
 import { type ConnectRecord, DataError, type RawConfig } from '@naru/connect-api'
 import {
   type DataSchema,
@@ -315,6 +316,27 @@ describe('EventRouter', () => {
       apply(event(schema, 'r', row), { headers: [{ key: '__naru.reread', schema: text, value }] })
     expect(reread('repeat')).toBeNull()
     expect(reread('new')?.headers?.map(({ key }) => key)).toEqual(['id'])
+  })
+
+  it('sends a payload that it cannot expand as text, and logs that once for each topic', () => {
+    const logged: unknown[] = []
+    const logger = { ...silentLogger, warn: (...entry: unknown[]) => void logged.push(entry) }
+    const config = configOf(type, { 'table.expand.json.payload': 'true' })
+    const [step] = buildTransforms(config, 'source', { logger }).steps
+    const mixed = '{"n":6,"mix":[1,"a"]}'
+    for (const [aggregatetype, payload] of [
+      ['a', mixed],
+      ['a', mixed],
+      ['b', '{'],
+    ] as const) {
+      const value = event(schema, 'c', { ...row, aggregatetype, payload })
+      expect(step?.apply({ topic: 't', key: nullData, value })?.value.value).toBe(payload)
+    }
+    const name = 'outbox-payload-not-expanded'
+    expect(logged).toEqual([
+      [name, { topic: 'outbox.event.a', reason: expect.stringContaining('mixed types') }],
+      [name, { topic: 'outbox.event.b', reason: 'it is not JSON' }],
+    ])
   })
 
   it('expands the payload within an envelope', () => {

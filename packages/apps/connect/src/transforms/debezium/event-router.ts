@@ -70,6 +70,10 @@ const keys = {
 } as const
 
 type Config = ConfigOf<typeof keys>
+/** Gets a fixed phrase, because the parser's errors can quote the payload. */
+type OnUnexpanded = (reason: string) => void
+
+const maxLoggedTopics = 1000
 
 function columnsIn(config: Config, placement: string): { name: string; alias: string }[] {
   return config['table.fields.additional.placement'].flatMap((spec) => {
@@ -95,6 +99,12 @@ export const eventRouter = transformation(
     const [partitionColumn] = columnsIn(config, 'partition')
     const timestampColumn = config['table.field.event.timestamp']
     const valueOfRow = valueBuilder(config)
+    const unexpanded = new Set<string>()
+    const onUnexpanded = (topic: string, reason: string) => {
+      if (unexpanded.has(topic) || unexpanded.size >= maxLoggedTopics) return
+      unexpanded.add(topic)
+      logger.warn('outbox-payload-not-expanded', { topic, reason })
+    }
     return (record) => {
       const event = record.value
       if (event.value === null) return null
@@ -121,12 +131,13 @@ export const eventRouter = transformation(
       // A message outlives its row. With the table's version, a sink would delete the messages
       // when the outbox is truncated, and omit those that a reload seems to replace.
       const kept = record.headers?.filter((it) => it.key !== '__naru.table' && it !== reread) ?? []
+      const topic = topicOf(displayText(route))
       return {
         ...record,
-        topic: topicOf(displayText(route)),
+        topic,
         partition: (partition ?? null) === null ? undefined : Number(partition),
         key: dataAt(row, [config['table.field.event.key']]),
-        value: valueOfRow(row),
+        value: valueOfRow(row, (reason) => onUnexpanded(topic, reason)),
         timestamp: epochMsOf(time) ?? record.timestamp,
         headers: [...kept, ...added],
       }
@@ -134,7 +145,9 @@ export const eventRouter = transformation(
   },
 )
 
-function valueBuilder(config: Config): (row: SchemaAndValue) => SchemaAndValue {
+function valueBuilder(
+  config: Config,
+): (row: SchemaAndValue, onUnexpanded: OnUnexpanded) => SchemaAndValue {
   const extras = columnsIn(config, 'envelope')
   const schemaOf = memoize((row: DataSchema) =>
     memoize(
@@ -147,10 +160,10 @@ function valueBuilder(config: Config): (row: SchemaAndValue) => SchemaAndValue {
       }),
     ),
   )
-  return (row) => {
+  return (row, onUnexpanded) => {
     const stored = dataAt(row, [config['table.field.event.payload']])
     if (config['route.tombstone.on.empty.payload'] && (stored.value ?? '') === '') return nullData
-    const payload = config['table.expand.json.payload'] ? expand(stored) : stored
+    const payload = config['table.expand.json.payload'] ? expand(stored, onUnexpanded) : stored
     if (extras.length === 0) return payload
     const members = extras.map(({ name, alias }) => [alias, valueAt(row.value, [name])])
     return {
@@ -160,13 +173,16 @@ function valueBuilder(config: Config): (row: SchemaAndValue) => SchemaAndValue {
   }
 }
 
-/** As in Debezium, a payload that is not JSON stays text. */
-function expand(payload: SchemaAndValue): SchemaAndValue {
+/** As in Debezium, a payload that cannot be expanded stays text, so that no message is lost. */
+function expand(payload: SchemaAndValue, onUnexpanded: OnUnexpanded): SchemaAndValue {
   if (typeof payload.value !== 'string') return payload
+  let reason = 'it is not JSON'
   try {
     const value = parseJson(payload.value)
+    reason = 'no schema fits it, as with an array of mixed types'
     return payload.schema === null ? { schema: null, value } : withInferredSchema(value)
   } catch {
+    onUnexpanded(reason)
     return payload
   }
 }
