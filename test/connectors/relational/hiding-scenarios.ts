@@ -121,6 +121,25 @@ export function hidingScenarios({
     })
   })
 
+  it.each(['Postgres', 'MySql'] as const)(
+    'a %s source warns about a mask that hides no column',
+    async (kind) => {
+      await using copy = await startSource(kind, create('users'), {
+        transforms: 'unwrap,right,typo',
+        'transforms.unwrap.type': 'ExtractNewRecordState',
+        'transforms.right.type': 'MaskField$Value',
+        'transforms.right.fields': 'n',
+        'transforms.typo.type': 'MaskField$Value',
+        'transforms.typo.fields': 'snn',
+      })
+      await until(async () =>
+        expect(await cluster().tasks(copy.source.name)).toMatchObject([
+          { state: 'RUNNING', warning: expect.stringMatching(/^Transformation typo has snn,/) },
+        ]),
+      )
+    },
+  )
+
   it('an exclusion without effect stops the table that it names', async () => {
     const tables = ['other', 'typo', 'keyed']
     await using copy = await startSource(

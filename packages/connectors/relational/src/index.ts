@@ -10,6 +10,7 @@ export {
 } from './capture/capture-config.ts'
 export { CapturedTable, type Column, type Row } from './capture/captured-table.ts'
 export type { ChangeLog, ChangeSource, LogState } from './capture/change-source.ts'
+export { reportCapturedColumns } from './capture/column-guard.ts'
 export {
   binaryType,
   bitsType,

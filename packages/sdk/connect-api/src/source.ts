@@ -108,6 +108,13 @@ export interface SourceTaskContext<Keys> extends TaskContext<Keys> {
   readonly fieldVisibility?:
     | ((topic: string, field: string) => 'hidden' | 'approved' | undefined)
     | undefined
+  /**
+   * Call it at the start with the columns of all tables, so that the worker can warn about a
+   * transform that hides none of them. Undefined if no transform can hide.
+   */
+  readonly reportColumns?:
+    | ((tables: readonly { readonly topic: string; readonly fields: readonly string[] }[]) => void)
+    | undefined
 }
 
 /** A connector that reads records from another system. Created by `defineSource`. */

@@ -7,6 +7,7 @@ import type { SourcePlan } from '../config/planner.ts'
 import type { ConnectorOffsets } from '../storage/offset-store.ts'
 import { buildTransforms } from '../transforms/index.ts'
 import { ErrorHandler } from './error-handler.ts'
+import { hidingHooks } from './idle-hiding.ts'
 import { RecordChecks } from './record-checks.ts'
 import { RecordPipeline } from './record-pipeline.ts'
 import { SourceMarks } from './source-marks.ts'
@@ -15,7 +16,7 @@ import { SourceWriter } from './source-writer.ts'
 import { type TaskRun, transactionalIdOf } from './task.ts'
 import { readLastRecords, topicReader } from './topic-reader.ts'
 import { PartitionCheck } from './topics.ts'
-import { outboxTest, visibilityTest } from './transform-probes.ts'
+import { outboxTest } from './transform-probes.ts'
 import { encodeWritable, isCompactedTopic, type TruncationContext } from './truncations.ts'
 import { settlesWithin } from './waiting.ts'
 
@@ -161,7 +162,7 @@ class SourceRunner {
       findRejected:
         host.origins && !this.#pipeline.isOutbox ? this.#checks.findRejected : undefined,
       isOutbox: outboxTest(steps),
-      fieldVisibility: visibilityTest(steps),
+      ...hidingHooks(steps, context),
       reportDropped: (subject, reason) => this.#errors.drop(subject, reason),
     })
     return batches[Symbol.asyncIterator]()

@@ -27,6 +27,8 @@ export interface TransformStep {
   readonly apply: Transform
   /** Set if the step masks or removes fields by their names. */
   readonly hiding?: {
+    /** The names that it masks or excludes. */
+    readonly fields: readonly string[]
     /** Its `naru.visible.fields`. */
     readonly visible: readonly string[]
     /** Obeys the step's predicate only if the record's original topic alone decides that. */
@@ -92,7 +94,8 @@ export function buildTransforms(
     const isByTopic = condition?.name.endsWith('.TopicNameMatches') && !isRoutedByContent
     const visible = (options['naru.visible.fields'] ?? []) as readonly string[]
     const { apply } = isByTopic ? step : stepOf(alias, name, instance, () => true)
-    return { ...step, hiding: { visible, apply } }
+    const fields = (options['fields'] ?? options['exclude'] ?? []) as readonly string[]
+    return { ...step, hiding: { fields, visible, apply } }
   })
   return { steps, problems: reader.problems, warnings: reader.warnings }
 }

@@ -5,6 +5,7 @@ import {
   isSinkTable,
   literalNames,
   nameFilter,
+  reportCapturedColumns,
   reportUnmatchedFilters,
 } from '@naru/relational'
 import { quote, type Session } from '../connection.ts'
@@ -151,7 +152,8 @@ export class Catalog {
     const { config } = this.#context
     const tables = await this.#query<TableName[]>(tablesQuery)
     const databases = new Set(tables.flatMap((table) => (this.isCaptured(table) ? table.db : [])))
-    const needsColumns = config['column.include.list'] + config['column.exclude.list'] !== ''
+    const lists = config['column.include.list'] + config['column.exclude.list']
+    const needsColumns = lists !== '' || this.#context.reportColumns !== undefined
     const rows = await this.#query<(TableName & { column: string })[]>(columnNamesQuery, [
       needsColumns ? ['', ...databases] : [''],
     ])
@@ -162,6 +164,7 @@ export class Catalog {
       isCaptured: this.isCaptured(table),
       columns: columns.get(quoteTable(table))?.map(({ column }) => column) ?? [],
     }))
+    reportCapturedColumns(this.#context, filtered)
     return reportUnmatchedFilters(this.#context, 'database', filtered)
   }
 

@@ -6,6 +6,7 @@ import {
   isSinkTable,
   literalNames,
   nameFilter,
+  reportCapturedColumns,
   reportUnmatchedFilters,
 } from '@naru/relational'
 import pg from 'pg'
@@ -161,6 +162,7 @@ export function reportFilters(context: SourceContext, tables: readonly ListedTab
   const filtered = tables.map(({ oid, schema: namespace, name, columns }) => {
     return { namespace, name, columns, isCaptured: direct.has(oid) || above.has(oid) }
   })
+  reportCapturedColumns(context, filtered)
   // An included table that is not published yet has a problem of its own, and is no typo.
   const filter = tableFilter(context.config)
   const included = tables

@@ -1,5 +1,6 @@
 import { type CaptureConfig, type CaptureContext, isSignalTable } from './capture-config.ts'
 import { ColumnFilter } from './column-filter.ts'
+import type { FilteredTable } from './filters.ts'
 import {
   afterReassignment,
   type Hiding,
@@ -18,6 +19,21 @@ export interface Renaming {
   readonly formerName?: string
   /** The names, in lower case, that now belong to other columns. */
   readonly reassigned?: readonly string[]
+}
+
+/** Calls `SourceTaskContext.reportColumns` with the tables of the catalog. */
+export function reportCapturedColumns(
+  { config, reportColumns }: Pick<CaptureContext, 'config' | 'reportColumns'>,
+  tables: readonly FilteredTable[],
+): void {
+  reportColumns?.(
+    tables
+      .filter(({ isCaptured }) => isCaptured)
+      .map(({ namespace, name, columns }) => ({
+        topic: changeTopic(config, `${namespace}.${name}`),
+        fields: columns.map((column) => adjustName(column, config['field.name.adjustment.mode'])),
+      })),
+  )
 }
 
 /** Applies hidden-columns.ts to the tables of one run of a task. */
