@@ -1,6 +1,6 @@
 /**
- * One record of RFC 4180. An empty field is NULL. If the format `keepsNulls`, `""` is an empty STRING
- * or BYTES, as in PostgreSQL's CSV.
+ * One record of RFC 4180. An empty field is NULL. If the format `keepsNulls`, `""` is an empty
+ * STRING or BYTES, as in PostgreSQL's CSV.
  */
 import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import type { Serde } from '@naru/client'
