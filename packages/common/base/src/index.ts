@@ -38,12 +38,7 @@ export { formatBytes } from './format-bytes.ts'
 export { formatRate } from './format-rate.ts'
 export { FrameSplitter } from './frame-splitter.ts'
 export { readInt64BE, readInt64LE, writeInt64BE, writeInt64LE } from './int64.ts'
-export {
-  isLevelCorruption,
-  isLevelLogCorrupt,
-  maskLevelChecksum,
-  scanLevelLog,
-} from './level-corruption.ts'
+export { isLevelCorruption, maskLevelChecksum, scanLevelLog } from './level-corruption.ts'
 export { LinkLog } from './link-log.ts'
 export type { LogFields, Logger } from './logger.ts'
 export { silentLogger } from './logger.ts'

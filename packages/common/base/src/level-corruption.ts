@@ -8,7 +8,6 @@
  * is zero-filled.
  */
 import { crc32c } from './crc32c.ts'
-import type { FileSystem } from './file-system.ts'
 
 const blockBytes = 32_768
 const headerBytes = 7
@@ -25,24 +24,6 @@ export function isLevelCorruption(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException
   if (code === 'LEVEL_CORRUPTION') return true
   return unreadableFile.test(error.message) || isLevelCorruption(error.cause)
-}
-
-/** Whether the write-ahead logs in a LevelDB directory have lost completely written batches. */
-export async function isLevelLogCorrupt(
-  fileSystem: FileSystem,
-  directory: string,
-): Promise<boolean> {
-  if ((await fileSystem.stat(directory)) === undefined) return false
-  const logs = (await fileSystem.list(directory)).filter((name) => /^\d+\.log$/.test(name)).sort()
-  let sawInvalid = false
-  for (const name of logs) {
-    const bytes = await fileSystem.readFile(`${directory}/${name}`)
-    for (const fragment of scanLevelLog(bytes)) {
-      if (fragment?.isFirst && sawInvalid) return true
-      sawInvalid ||= fragment === undefined
-    }
-  }
-  return false
 }
 
 /** The part of a batch, or of an edit of the manifest, that lies in one block. */

@@ -18,6 +18,7 @@ export {
   readOfflineLog,
 } from './recovery/offline-log.ts'
 export { findRunningPeers, type RunningPeer } from './recovery/running-peers.ts'
+export { isLevelLogCorrupt } from './storage/level-logs.ts'
 export { assertHardStateIntact } from './storage/level-raft-storage.ts'
 export { assertUnlocked, lockDirectory } from './storage/level-store.ts'
 export { MemoryDisk, MemoryRaftStorage } from './storage/memory-raft-storage.ts'

@@ -3,20 +3,13 @@
  * The hard state is made durable before the entries of the same write, so no entry's term exceeds
  * the stored term.
  */
-import {
-  DecodeError,
-  type FileSystem,
-  isLevelCorruption,
-  isLevelLogCorrupt,
-  type Logger,
-  max,
-  min,
-} from '@naru/base'
+import { DecodeError, type FileSystem, isLevelCorruption, type Logger, max, min } from '@naru/base'
 import { copyFile } from '@naru/log'
 import { type Entry, entriesAfter, type Persist, type Snapshot, type StoredState } from '@naru/raft'
 import { MetadataStoreError } from '../errors.ts'
 import { decodeEntry, encodeEntry, type StoredEntry } from './entry-codec.ts'
 import { HardStateFile, type HardStateRecord } from './hard-state-file.ts'
+import { isLevelLogCorrupt } from './level-logs.ts'
 import { type BinaryLevel, openLevel, openOrRepair, repairLevel } from './level-store.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { SnapshotFiles } from './snapshot-files.ts'

@@ -3,10 +3,10 @@ import {
   type Clock,
   type FileSystem,
   isLevelCorruption,
-  isLevelLogCorrupt,
   type Logger,
   type TimeSlicer,
 } from '@naru/base'
+import { isLevelLogCorrupt } from '@naru/consensus'
 import { Level } from 'level'
 import {
   checkExpected,
