@@ -32,7 +32,7 @@ export class Disk implements AsyncDisposable {
     return await this.#directory.acquire(`${topic}/${partition}`, '', () => true)
   }
 
-  /** Closes the directory or lets it crash, and damages a file. All tasks must restart afterwards. */
+  /** Closes the directory or lets it crash, and damages a file. All tasks must then restart. */
   async damage(): Promise<void> {
     if (this.#directory === undefined) return
     const random = this.#random

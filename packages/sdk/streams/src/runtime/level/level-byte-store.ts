@@ -11,8 +11,8 @@ const minCrcBytes = 192
 export const prefixOf = (keyspaceId: number): Buffer => toBuffer(int32(keyspaceId))
 
 /**
- * The keys of a LevelDB that have one prefix. A value ends with a checksum of itself and its key, so
- * that no damaged value is used even before its table is verified.
+ * The keys of a LevelDB that have one prefix. A value ends with a checksum of itself and its key,
+ * so that no damaged value is used even before its table is verified.
  */
 export class LevelByteStore implements ByteStore {
   readonly #level: GuardedLevel
