@@ -1,7 +1,7 @@
 /** Turns typed expressions into closures. No text of a query ever becomes JavaScript. */
 import { callOf, type Typed, type TypedCall, textOf } from '../analyzer/typed.ts'
 import { EvaluationError, locate } from '../errors.ts'
-import type { BoundCall, ScalarOverload, TableOverload } from '../functions/definition.ts'
+import type { BoundCall, Choice, ScalarOverload, TableOverload } from '../functions/definition.ts'
 import { checkpoint } from '../functions/limits.ts'
 import { pairsOf } from '../parser/expressions.ts'
 import { type Semantics, semanticsOf } from '../semantics.ts'
@@ -130,23 +130,10 @@ function rejectingNull(operand: Evaluator): Evaluator {
   }
 }
 
-/** Like CASE, these evaluate only the arguments that they need, so a later one cannot fail. */
-const coalescing = ['COALESCE', 'IFNULL']
-
-function firstValueOf(operands: readonly Evaluator[]): Evaluator {
-  return (row) => {
-    for (const operand of operands) {
-      const value = operand(row)
-      if (value !== null) return value
-    }
-    return null
-  }
-}
-
 function call(node: TypedCall, operands: Evaluator[], context: EvaluationContext): Evaluator {
-  if (coalescing.includes(node.definition.name)) return firstValueOf(operands)
   const overload = node.definition.overloads[node.overload] as ScalarOverload | TableOverload
   const implementation = locate(node.syntax.at, () => overload.create(bindCall(node, context)))
+  if ('isLazy' in overload) return (row) => (implementation as Choice)(operands, row)
   const apply = implementation as (...values: SqlValue[]) => SqlValue | undefined
   return (row) => {
     const values = operands.map((operand) => operand(row))

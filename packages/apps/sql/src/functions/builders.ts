@@ -6,6 +6,7 @@ import type { SqlValue } from '../types/value.ts'
 import {
   type AggregateFunction,
   type AggregateOverload,
+  type Choice,
   generic,
   type Implementation,
   type ParameterType,
@@ -59,6 +60,11 @@ export function fixed(
   implementation: Implementation<SqlValue>,
 ): ScalarOverload {
   return { parameters, returns, create: () => implementation }
+}
+
+/** Like a CASE, so that an argument that the result does not depend on cannot fail. */
+export function choosing(parameters: readonly ParameterType[], choose: Choice): ScalarOverload {
+  return { ...fixed(parameters, T, choose), isLazy: true }
 }
 
 export function acceptingNull(overload: ScalarOverload): ScalarOverload {

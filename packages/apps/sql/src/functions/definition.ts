@@ -3,7 +3,7 @@
 import type { Decisions } from '../catalog/decisions.ts'
 import type { Semantics } from '../semantics.ts'
 import type { SqlType } from '../types/sql-type.ts'
-import type { SqlValue } from '../types/value.ts'
+import type { Row, SqlValue } from '../types/value.ts'
 
 /** A pattern for the type of an argument. */
 export type ParameterType =
@@ -89,8 +89,12 @@ export type Implementation<Result> = (...values: never[]) => Result
 export interface ScalarOverload extends Signature {
   /** By default, the result is NULL without a call if any argument is NULL. */
   readonly acceptsNull?: boolean
+  /** Whether the implementation is a `Choice`, which evaluates only the arguments that it needs. */
+  readonly isLazy?: boolean
   create(call: BoundCall): Implementation<SqlValue>
 }
+
+export type Choice = (operands: readonly ((row: Row) => SqlValue)[], row: Row) => SqlValue
 
 /** `returns` is the type of one output row. */
 export interface TableOverload extends Signature {

@@ -2,12 +2,27 @@ import { commonType } from '../../types/coercion.ts'
 import { valuesEqual } from '../../types/compare.ts'
 import * as types from '../../types/sql-type.ts'
 import type { SqlValue } from '../../types/value.ts'
-import { acceptingNull, extremeOf, fixed, requireOrder, scalar, T, variadic } from '../builders.ts'
+import {
+  acceptingNull,
+  choosing,
+  extremeOf,
+  fixed,
+  requireOrder,
+  scalar,
+  T,
+  variadic,
+} from '../builders.ts'
 import { ANY_DECIMAL, type ScalarOverload } from '../definition.ts'
 
 const { INTEGER, BIGINT, DOUBLE, STRING, BYTES, DATE, TIME, TIMESTAMP } = types
 
-const firstValue = (...values: SqlValue[]) => values.find((value) => value !== null) ?? null
+const firstValue = choosing([T, T], (operands, row) => {
+  for (const operand of operands) {
+    const value = operand(row)
+    if (value !== null) return value
+  }
+  return null
+})
 
 function extremes(sign: 1 | -1): ScalarOverload[] {
   return [INTEGER, BIGINT, ANY_DECIMAL, DOUBLE, STRING, BYTES, DATE, TIME, TIMESTAMP].map((type) =>
@@ -24,16 +39,8 @@ function extremes(sign: 1 | -1): ScalarOverload[] {
 }
 
 export const conditionalFunctions = [
-  scalar(
-    'COALESCE',
-    'The first argument that is not NULL.',
-    variadic(fixed([T, T], T, firstValue)),
-  ),
-  scalar(
-    'IFNULL',
-    'The first argument, or the second if the first is NULL.',
-    acceptingNull(fixed([T, T], T, firstValue)),
-  ),
+  scalar('COALESCE', 'The first argument that is not NULL.', variadic(firstValue)),
+  scalar('IFNULL', 'The first argument, or the second if the first is NULL.', firstValue),
   scalar(
     'NULLIF',
     'NULL if the arguments are equal, otherwise the first.',
@@ -57,5 +64,9 @@ export const conditionalFunctions = [
       ),
     ),
   ),
-  scalar('AS_VALUE', 'Copies a key column into the value of a row.', fixed([T], T, firstValue)),
+  scalar(
+    'AS_VALUE',
+    'Copies a key column into the value of a row.',
+    fixed([T], T, (value: SqlValue) => value),
+  ),
 ]

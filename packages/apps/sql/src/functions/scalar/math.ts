@@ -88,13 +88,15 @@ function earthRadius(unit: string): number {
   throw new EvaluationError(`The unit must be KM or MILES, got '${unit}'`)
 }
 
-function coordinate(name: string, degrees: number | null, max: number): number {
-  if (degrees !== null && Math.abs(degrees) <= max) return degrees
+function coordinate(name: string, degrees: number, max: number): number {
+  if (Math.abs(degrees) <= max) return degrees
   throw new EvaluationError(`A ${name} must be between -${max} and ${max}, got ${degrees}`)
 }
 
 /** The haversine formula. */
 function geoDistance(lat1: number, lon1: number, lat2: number, lon2: number, unit?: string | null) {
+  // The function accepts NULL, since that is the default of its unit.
+  if ([lat1, lon1, lat2, lon2].some((degrees) => degrees === null)) return null
   const haversine = (degrees: number) => Math.sin(radians(degrees) / 2) ** 2
   const a =
     haversine(coordinate('latitude', lat2, 90) - coordinate('latitude', lat1, 90)) +

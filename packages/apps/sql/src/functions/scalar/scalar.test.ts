@@ -18,6 +18,7 @@ describe('scalar functions', () => {
       TRUNC(-7.89, 1) → -7.80
       LOG(2, 8) → 3.0
       ROUND(GEO_DISTANCE(0, 0, 0, 180, 'miles')) → 12438
+      GEO_DISTANCE(0, NULL, 0, 180) → null
       GREATEST(1.5, NULL, 10.25) → 10.25
       LEAST('b', 'a', NULL) → "a"
       COALESCE(NULL, NULLIF(1, 1), 3) → 3

@@ -3,8 +3,8 @@
 import { EvaluationError } from '../../errors.ts'
 import { commonType } from '../../types/coercion.ts'
 import * as types from '../../types/sql-type.ts'
-import type { Decimal, SqlValue } from '../../types/value.ts'
-import { acceptingNull, fixed, optional, scalar, T } from '../builders.ts'
+import type { Decimal } from '../../types/value.ts'
+import { choosing, fixed, optional, scalar, T } from '../builders.ts'
 import { ANY_DECIMAL, type Call, type ScalarFunction } from '../definition.ts'
 import { checkSearch, checkStringLength } from '../limits.ts'
 import { calendarFunctions } from './calendar.ts'
@@ -155,9 +155,7 @@ const functions = [
   scalar(
     'IF',
     'The second argument if the first is true, otherwise the third.',
-    acceptingNull(
-      fixed([BOOLEAN, T, T], T, (test: boolean | null, a: SqlValue, b: SqlValue) => (test ? a : b)),
-    ),
+    choosing([BOOLEAN, T, T], ([test, a, b], row) => (test?.(row) ? a : b)?.(row) ?? null),
   ),
 ]
 
