@@ -12,7 +12,7 @@ import { analyze, validate } from './persistent-query.ts'
 import type { Environment, StatementPlan } from './plan.ts'
 import { ignoredRowWarnings, planStart, startProperty } from './query-start.ts'
 import { newQueryId, titleOf } from './source-rules.ts'
-import { checkEmptySink, checkWholeTables } from './start-checks.ts'
+import { checkEmptySink, checkWholeTables, findTwin } from './start-checks.ts'
 import { WithClause } from './with-clause.ts'
 
 export function findWritable(catalog: Catalog, target: Name): Source {
@@ -41,6 +41,10 @@ export async function planInsertSelect(
       { at },
     )
   }
+  // A script that is run again must not double the rows.
+  const twin = findTwin(statement.text, target, catalog, environment)
+  if (twin !== undefined)
+    return { message: `Query ${twin.id} already exists for this statement`, command: undefined }
   const plan = analyze(statement.query, clause, catalog, environment, currentDecisions, target)
   const [writer] = target.kind === 'TABLE' ? writersOf(catalog, target.topic) : []
   if (writer !== undefined) {

@@ -130,9 +130,10 @@ describe('planning', () => {
 
     it('warns that its old rows can be late for a running window', async () => {
       await engine.execute(`${stream('a', 5)} ${stream('b', 5)} ${window}`)
-      const insert = async () => (await engine.execute('INSERT INTO a SELECT * FROM b'))?.warnings
-      expect(await insert()).toEqual([])
-      expect(await insert()).toEqual([expect.stringMatching(/can be late for CTAS_C_\d+/)])
+      const insert = async (n: number) =>
+        (await engine.execute(`INSERT INTO a SELECT * FROM b WHERE n = ${n}`))?.warnings
+      expect(await insert(1)).toEqual([])
+      expect(await insert(2)).toEqual([expect.stringMatching(/can be late for CTAS_C_\d+/)])
     })
   })
 

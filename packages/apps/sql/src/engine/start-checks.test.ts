@@ -75,6 +75,29 @@ describe('a table whose topic has lost records', () => {
   })
 })
 
+describe('an INSERT INTO that is run again', () => {
+  const large = "INSERT INTO merged SELECT * FROM returns WHERE k = 'a';"
+
+  it.each([large, "insert into MERGED\n  select * from Returns where K='a' /* again */;"])(
+    'leaves the running query alone: %s',
+    async (script) => {
+      const engine = await engineWith('hasRecords')
+      const { queryId } = (await engine.execute(large))!
+      const plan = await engine.execute(script)
+      expect(plan).toMatchObject({ command: undefined, message: expect.stringContaining(queryId!) })
+    },
+  )
+
+  it('starts another query if it differs, or if that is accepted', async () => {
+    for (const accept of acceptances) {
+      const engine = await engineWith('hasRecords')
+      expect((await engine.execute(large + large.replace("'a'", "'A'")))?.command).toBeDefined()
+      accept(engine)
+      expect((await engine.execute(large))?.command).toBeDefined()
+    }
+  })
+})
+
 describe('a sink that has rows', () => {
   it.each([
     [`DROP TABLE totals; ${totals}`, 'naru topic delete TOTALS'],

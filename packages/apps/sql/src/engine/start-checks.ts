@@ -7,6 +7,7 @@ import type { Catalog, PersistentQuery, Properties } from '../catalog/catalog.ts
 import { writersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
 import { SqlError } from '../errors.ts'
+import { isQuoted, Text, tokenize } from '../parser/tokens.ts'
 import { semanticsOf } from '../semantics.ts'
 import { startChecksKey, startPositionOf } from '../start-position.ts'
 import { formatName } from '../types/sql-type.ts'
@@ -70,6 +71,25 @@ export async function checkEmptySink(
     `To keep the rows, ${acceptance}`,
   ]
   throw new SqlError('TOPIC_NOT_EMPTY', message, { hint: remedies.join(' ') })
+}
+
+const wordsOf = (statement: string) =>
+  tokenize(statement)
+    .map((token) =>
+      token.tokenType === Text || isQuoted(token) ? token.image : token.image.toUpperCase(),
+    )
+    .join(' ')
+
+/** The query of an earlier run of the same `INSERT INTO`. A second would write each row again. */
+export function findTwin(
+  statement: string,
+  sink: Source,
+  catalog: Catalog,
+  { properties }: Environment,
+): PersistentQuery | undefined {
+  if (!isChecked(properties)) return undefined
+  const words = wordsOf(statement)
+  return writersOf(catalog, sink.topic).find((writer) => wordsOf(writer.statement) === words)
 }
 
 /**

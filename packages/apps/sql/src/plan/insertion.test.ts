@@ -39,7 +39,7 @@ describe('INSERT INTO', () => {
     ['WRONG_SOURCE_KIND', 'INSERT INTO totals SELECT price, item, id FROM bids'],
     ['WRONG_SOURCE_KIND', 'INSERT INTO other SELECT item, COUNT(*) FROM bids GROUP BY item'],
     ['INVALID_KEY', 'INSERT INTO totals SELECT MAX(id), item, COUNT(*) FROM bids GROUP BY item'],
-    ['IN_USE', `${totals}; ${totals}`],
+    ['IN_USE', `${totals}; ${totals} HAVING COUNT(*) > 1`],
   ])('fails with %s: %s', async (code, script) => {
     expect((await engine.rejection(script)).code).toBe(code)
   })
