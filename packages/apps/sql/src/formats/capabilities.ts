@@ -67,8 +67,8 @@ export function readType(payload: Payload): types.SqlType {
 
 export function checkPayload({ columns, format, isKey }: Payload): void {
   const side = isKey ? 'key' : 'value'
-  const reject = (message: string) => {
-    const hint = `Use a format that does, such as ${side.toUpperCase()}_FORMAT = 'JSON'.`
+  const reject = (message: string, remedy = '') => {
+    const hint = `Use a format that does, such as ${side.toUpperCase()}_FORMAT = 'JSON'${remedy}.`
     throw new SqlError('FORMAT_MISMATCH', `The ${side} format ${format.name} ${message}`, { hint })
   }
   for (const { name, type } of columns) {
@@ -77,7 +77,7 @@ export function checkPayload({ columns, format, isKey }: Payload): void {
       throw new SqlError('INVALID_KEY', `A key cannot contain a MAP, got ${column}`)
     }
     if (types.containsType(type, (part) => !formats[format.name].supports(part))) {
-      reject(`does not support the column ${column}`)
+      reject(`does not support the column ${column}`, ', or CAST the column')
     }
   }
   if (format.name === 'KAFKA' && columns.length > 1) {

@@ -243,7 +243,7 @@ export class QueryRunner {
     context.logger.error('query-failed', { queryId, err })
     this.#hasFailed = true
     // The message can quote a record, whose lines must not pass for statements.
-    const line = message.replace(/\r?\n/g, '\\n')
+    const line = message.replace(/\r?\n/g, '\\n').replace(/\.$/, '')
     this.#addError(remedy ? `${line}. ${statementsAfter(queryId, remedy)}` : message)
     this.#quotesRecord ||= record !== undefined || remedy !== undefined
     this.#isHalted =
