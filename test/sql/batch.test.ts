@@ -175,6 +175,7 @@ it("sees the catalog's streams and tables, with their declared types", async () 
     CREATE STREAM changes (item STRING KEY, ${rest}
     CREATE TABLE nothing (id INT PRIMARY KEY, tags ARRAY<INT>)
       WITH (KAFKA_TOPIC = 'unused', PARTITIONS = 1, VALUE_FORMAT = 'JSON');
+    SET 'naru.query.failure.policy' = 'skip';
     WITH cheap AS (SELECT * FROM changes WHERE price < 2) SELECT item FROM cheap;`)
   expect(created.stdout, created.stderr).toContain('ITEM\ntea\n')
   const { stdout, stderr } = await batch(

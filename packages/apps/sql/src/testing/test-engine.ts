@@ -18,8 +18,8 @@ export type Input = readonly [topic: string, key: unknown, value: unknown, times
 /** Plans statements against topics that all have one partition, unless `topics` says otherwise. */
 export class TestEngine {
   catalog = emptyCatalog
-  /** Starts queries as they were stored before they had `createdAt`. */
-  omitsCreationTime = false
+  /** Starts queries as an earlier release has stored them. */
+  storedAs: Partial<PersistentQuery> = {}
   readonly log: ProcessingLogEntry[] = []
   readonly topics = new Map<string, TopicInfo | undefined>()
   readonly runtime = {
@@ -72,10 +72,7 @@ export class TestEngine {
   async start(statement: string, inputs: readonly Input[]) {
     const { queryId = '' } = (await this.execute(statement)) ?? {}
     const query = this.catalog.queries.get(queryId) as PersistentQuery
-    const stored = this.omitsCreationTime
-      ? { ...query, stateVersion: 5, createdAt: undefined }
-      : query
-    const compiled = compilePersistentQuery(stored, this.runtime)
+    const compiled = compilePersistentQuery({ ...query, ...this.storedAs }, this.runtime)
     const driver = new TopologyTestDriver(compiled.topology, {
       onError: compiled.onError,
       onLateRecord: compiled.onLateRecord,

@@ -92,6 +92,8 @@ describe.each([
   })
 
   it('fails', async () => {
+    // No property sets the limit of HISTOGRAM, which is 100,000 in a new query.
+    if (limit === 1000) engine.storedAs = { stateVersion: 5 }
     const rows = await engine.run(statement, inputs)
     expect(rows.slice(-3)).toEqual([`a {N:${limit}}`, 'a {N:null}', 'a {N:null}'])
     expect(stagesOf()).toEqual(['evaluate', 'evaluate'])
@@ -100,14 +102,23 @@ describe.each([
 
   it.each(['ksqldb', 'stored'])('is cut with one warning in a %s query', async (kind) => {
     if (kind === 'ksqldb') engine.setSemantics('ksqldb')
-    else engine.omitsCreationTime = true
+    else engine.storedAs = { stateVersion: 5, createdAt: undefined }
     expect((await engine.run(statement, inputs)).at(-1)).toBe(`a {N:${limit}}`)
     expect(stagesOf()).toEqual(['warning'])
     expect(engine.log[0]?.message).toContain(`is cut, because a group has more than ${limit}`)
   })
 })
 
-it('COUNT_DISTINCT warns once that it has begun to estimate', async () => {
+it('keeps more than 1,000 values by default', async () => {
+  const statement = `CREATE TABLE o AS SELECT g, ARRAY_LENGTH(COLLECT_LIST(n)) AS l,
+      ARRAY_LENGTH(COLLECT_SET(n)) AS s, ARRAY_LENGTH(MAP_KEYS(HISTOGRAM(CAST(n AS STRING)))) AS h
+    FROM (SELECT g, EXPLODE(GENERATE_SERIES(1, v)) AS n FROM s) GROUP BY g`
+  const rows = await engine.run(statement, [['s', 'k', { g: 'a', v: 1002 }]])
+  expect(rows.at(-1)).toBe('a {L:1002,S:1002,H:1002}')
+})
+
+it("COUNT_DISTINCT warns once that it has begun to estimate, with ksqlDB's semantics", async () => {
+  engine.setSemantics('ksqldb')
   const statement = `CREATE TABLE o AS SELECT g, COUNT_DISTINCT(n) AS n
     FROM (SELECT g, EXPLODE(GENERATE_SERIES(v, v + 1499)) AS n FROM s) GROUP BY g`
   const from = (v: number): Input => ['s', 'k', { g: 'a', v }]

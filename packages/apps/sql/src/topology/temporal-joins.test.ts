@@ -243,7 +243,7 @@ describe('in a plain JOIN that was created at 1000, a row that precedes its key'
   it.each(['ksqldb', 'stored'])('has no match in a %s query', async (kind) => {
     const engine = await TestEngine.of(sources)
     if (kind === 'ksqldb') engine.setSemantics('ksqldb')
-    else engine.omitsCreationTime = true
+    else engine.storedAs = { stateVersion: 5, createdAt: undefined }
     expect(await engine.run(statement, [rate(50, 1), payment(1)])).toEqual(['EUR {TS:1,RATE:null}'])
   })
 
