@@ -152,6 +152,39 @@ it.each(seeds.slice(0, 8))('keeps all but a torn batch after a crash (seed %i)',
   await subject.close()
 })
 
+it.each(['an earlier run', 'a discarded database', 'the same run'])(
+  'after a crash, notices the log of %s in place of the last one',
+  async (origin) => {
+    using opened = vi.spyOn(GuardedLevel, 'openUnlessLocked')
+    const subject = new Subject(1)
+    const write = () => subject.store.write([{ key: Buffer.from('a'), value: Buffer.from('b') }])
+    /** A compaction begins with a new log. */
+    const rotate = async () => {
+      const { database } = await opened.mock.results.at(-1)!.value
+      await database.compactRange(everything.gte, everything.lt)
+      await write()
+    }
+    await subject.open()
+    await write()
+    const stale = [...subject.files(/\.log$/).values()][0]!
+    if (origin === 'the same run') {
+      await rotate()
+      await rotate()
+    } else {
+      await subject.close()
+      if (origin === 'a discarded database') fs.rmSync(join(subject.path, 'CURRENT'))
+      await subject.open()
+      await subject.directory.forgetDamage()
+      await write()
+    }
+    await subject.crash()
+    fs.writeFileSync(join(subject.path, [...subject.files(/\.log$/).keys()][0]!), stale)
+    await subject.open()
+    expect(subject.directory.pastDamage).toBeDefined()
+    await subject.close()
+  },
+)
+
 it.each(seeds)('while open, confirms no wrong read (seed %i)', async (seed) => {
   using opened = vi.spyOn(GuardedLevel, 'openUnlessLocked')
   const subject = new Subject(seed)

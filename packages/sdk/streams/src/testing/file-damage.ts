@@ -15,7 +15,7 @@ interface DamageOptions {
 
 export function readFiles(
   directory: string,
-  pattern = /^(CURRENT|CLOSED|DAMAGED|MANIFEST-\d+|\d+\.(log|ldb))$/,
+  pattern = /^(CURRENT|EPOCH|DAMAGED|MANIFEST-\d+|\d+\.(log|ldb))$/,
 ): Files {
   const names = fs.readdirSync(directory).filter((name) => pattern.test(name))
   return new Map(names.map((name) => [name, fs.readFileSync(join(directory, name))]))

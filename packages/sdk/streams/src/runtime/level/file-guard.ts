@@ -58,14 +58,17 @@ export class FileGuard {
       if (name === undefined) throw new DecodeError('It names no manifest')
       return name
     })
-    const { logNumber, lastSequence, tables } = await this.#read(manifestName, readManifest)
+    const manifest = await this.#read(manifestName, readManifest)
+    const { logNumber, lastSequence, floorSequence, tables } = manifest
     let sequence = lastSequence
     // A manifest that is stale or truncated names a log or a table that no longer exists.
     for (const number of [logNumber, ...logs.filter((number) => number > logNumber)]) {
       // Until its first log is recorded, a database has neither tables nor writes.
       const isNew = number === 0 && names.includes('MANIFEST-000001')
       if (isNew) continue
-      sequence = await this.#read(fileName(number, 'log'), (bytes) => verifyLog(bytes, sequence))
+      sequence = await this.#read(fileName(number, 'log'), (bytes) =>
+        verifyLog(bytes, sequence, floorSequence),
+      )
     }
     for (const number of numbersOf(names, 'held')) this.#stamps.set(number, '')
     await this.#update(() => tables, [...this.#stamps.keys()])

@@ -32,6 +32,8 @@ export interface Manifest {
   /** The first write-ahead log whose content is not in the tables. */
   logNumber: number
   lastSequence: number
+  /** The writes up to this one precede `logNumber`. */
+  floorSequence: number
   /** By file number. */
   readonly tables: Map<number, TableFacts>
 }
@@ -42,8 +44,11 @@ interface BlockHandle {
 }
 
 export function readManifest(bytes: Buffer): Manifest {
-  const manifest: Manifest = { logNumber: 0, lastSequence: 0, tables: new Map() }
+  const manifest: Manifest = { logNumber: 0, lastSequence: 0, floorSequence: 0, tables: new Map() }
+  // LevelDB starts no further log until it has recorded the present one.
+  let atLogChange = 0
   for (const edit of recordsOf(bytes)) {
+    const { logNumber } = manifest
     const reader = new ByteReader(edit)
     const sized = () => reader.bytes(varint(reader))
     while (reader.remaining > 0) {
@@ -60,6 +65,9 @@ export function readManifest(bytes: Buffer): Manifest {
         sized()
       }
     }
+    if (manifest.logNumber === logNumber) continue
+    manifest.floorSequence = atLogChange
+    atLogChange = manifest.lastSequence
   }
   return manifest
 }
@@ -68,11 +76,13 @@ export function readManifest(bytes: Buffer): Manifest {
  * Checks that a write-ahead log has no gap, and returns its last sequence number. A torn tail is no
  * gap: without it, the database is in an earlier, consistent state.
  * @param previous The last sequence number before this log, or an upper bound of it.
+ * @param floor A lower bound of that.
  */
-export function verifyLog(bytes: Buffer, previous: number): number {
+export function verifyLog(bytes: Buffer, previous: number, floor: number): number {
   let last = previous
   for (const batch of recordsOf(bytes)) {
     const first = Number(batch.readBigUInt64LE(0))
+    if (first <= floor) throw new DecodeError(`Write ${first} belongs to an earlier log`)
     if (first > last + 1) throw new DecodeError(`Writes ${last + 1} to ${first - 1} are missing`)
     last = first + batch.readUInt32LE(8) - 1
   }

@@ -14,11 +14,12 @@ export type Database = Level<Buffer, Buffer> & { getProperty(name: string): stri
 /** Holds the reason from when damage is found until the state is known to be restorable. */
 const damageFile = 'DAMAGED'
 /**
- * Counts the clean closes, as the last write of each does under `closesKey`. After a clean close, a
- * log without its tail is damaged, and not torn.
+ * Counts the opens and the clean closes, as a run's first and last writes do under `epochKey`. A
+ * lower count in the database shows the log of an earlier run, or one that has lost its tail after
+ * a close. The count outlives a discarded database, whose files could otherwise pass for new ones.
  */
-const closesFile = 'CLOSED'
-const closesKey = Buffer.of(0)
+const epochFile = 'EPOCH'
+const epochKey = Buffer.of(0)
 const scrubIntervalMs = 1000
 
 /** A second attempt to lock a file would release the POSIX lock that this process holds on it. */
@@ -35,7 +36,7 @@ export class GuardedLevel implements AsyncDisposable {
   wasRead = false
   #database!: Database
   #damage: DamagedStateError | undefined
-  #closes = 0
+  #epoch = 0
   #scrubAt = 0
   #manifestPath = ''
   /** The version of the database that `#tables` lists. */
@@ -107,7 +108,7 @@ export class GuardedLevel implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#checks.run(async () => {
       // A close that cannot be recorded counts as a crash.
-      await this.#recordClose().catch(() => {})
+      await this.#advanceEpoch().catch(() => {})
       await this.#database.close()
     })
     lockedPaths.delete(this.path)
@@ -115,14 +116,17 @@ export class GuardedLevel implements AsyncDisposable {
 
   async #load(): Promise<void> {
     await this.#requireUnlocked()
+    const recorded = Number(await this.#readText(epochFile))
+    this.#epoch = Number.isSafeInteger(recorded + 1) ? recorded : 0
     const pastDamage = await this.#readText(damageFile)
     if (pastDamage !== undefined) return await this.#recreate(pastDamage)
     try {
       await this.#files.verifyAll()
       await this.#open()
-      this.#closes = Number(this.#database.getSync(closesKey)?.toString() ?? 0)
-      if (Number(await this.#readText(closesFile)) > this.#closes)
-        throw new DamagedStateError('The last writes before a clean close are missing')
+      const epoch = Number(this.#database.getSync(epochKey)?.toString() ?? 0)
+      if (epoch < this.#epoch) throw new DamagedStateError('Writes of the last run are missing')
+      this.#epoch = epoch
+      await this.#advanceEpoch()
     } catch (error) {
       await this.#database?.close()
       const damage = this.diagnose(error)
@@ -138,11 +142,10 @@ export class GuardedLevel implements AsyncDisposable {
     const { Level } = await import('level')
     await (Level as unknown as { destroy(path: string): Promise<void> }).destroy(this.path)
     await this.#files.clear()
-    await rm(join(this.path, closesFile), { force: true })
     await this.#open()
+    await this.#advanceEpoch()
     this.pastDamage = reason
     this.#damage = undefined
-    this.#closes = 0
   }
 
   async #open(): Promise<void> {
@@ -163,10 +166,10 @@ export class GuardedLevel implements AsyncDisposable {
     })
   }
 
-  async #recordClose(): Promise<void> {
-    const closes = String(this.#closes + 1)
-    await this.#database.put(closesKey, Buffer.from(closes), { sync: true })
-    await writeFile(join(this.path, closesFile), closes)
+  async #advanceEpoch(): Promise<void> {
+    const epoch = String(++this.#epoch)
+    await this.#database.put(epochKey, Buffer.from(epoch), { sync: true })
+    await writeFile(join(this.path, epochFile), epoch)
   }
 
   #readText(name: string): Promise<string | undefined> {
