@@ -44,7 +44,7 @@ it.each([
     }
     const config = { clock, processingGuarantee: guarantee, logger: { info() {} } }
     const plan = { subtopologies: [], inputTopics: [] }
-    const failovers = { follow() {}, update() {}, retain() {} }
+    const failovers = { follow() {}, recall: resolved, update() {}, retain() {} }
     const session = new Session(
       client as unknown as Client,
       { plan, declaredPlan: plan, topics: new Map(), tasks: [] } as unknown as Deployment,
