@@ -3,7 +3,7 @@ import { currentDecisions, currentStateVersion } from '../catalog/decisions.ts'
 import { writersOf } from '../catalog/lineage.ts'
 import type { Source } from '../catalog/source.ts'
 import { viewsOf } from '../catalog/views.ts'
-import { SqlError } from '../errors.ts'
+import { type Span, SqlError } from '../errors.ts'
 import type { Name, StatementOf } from '../parser/ast.ts'
 import { checkDelay, lateHistoryWarnings, versionedTopicsOf } from './input-order.ts'
 import { chooseOrder } from './output-order.ts'
@@ -34,13 +34,7 @@ export async function planInsertSelect(
     startProperty,
   ])
   const target = findWritable(catalog, statement.target)
-  if (target.columns.some(({ role }) => role === 'header')) {
-    throw new SqlError(
-      'INVALID_HEADER_COLUMN',
-      `A query cannot write the header columns of ${target.name}`,
-      { at },
-    )
-  }
+  checkNoHeaders(target, at)
   // A script that is run again must not double the rows.
   const twin = findTwin(statement.text, target, catalog, environment)
   if (twin !== undefined)
@@ -107,6 +101,12 @@ export async function planInsertSelect(
     reads: plan.sources.map(({ topic }) => topic),
     writes: [sink.topic],
   }
+}
+
+function checkNoHeaders({ name, columns }: Source, at: Span): void {
+  if (!columns.some(({ role }) => role === 'header')) return
+  const message = `A query cannot write the header columns of ${name}`
+  throw new SqlError('INVALID_HEADER_COLUMN', message, { at })
 }
 
 function customId(clause: WithClause, catalog: Catalog): string | undefined {
