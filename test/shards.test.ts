@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { componentsOf, secondsOf, testsOf } from '../dev/ci/changes.ts'
+import { componentsOf, inTime, secondsOf, testsOf } from '../dev/ci/changes.ts'
 import { divide, maxShardedSeconds, planShards, shardCount } from '../dev/ci/shards.ts'
 import { stepsOf } from './readme/steps.ts'
 import { readDurations } from './support/durations.ts'
@@ -58,6 +58,17 @@ describe('the tests of a change', () => {
     expect(testsOf([files[3]!, 'packages/apps/cli/a.ts'], files)).toEqual(
       [3, 2, 0].map((index) => files[index]),
     )
+  })
+
+  it.each([
+    ['as fast as recorded', 40, 1500, ['a', 'b', 'c', 'd']],
+    ['faster than recorded', 47, 100, ['b', 'c', 'd']],
+    ['half as fast as recorded', 44, 3000, ['c', 'd']],
+    ['out of time', 60, 1500, []],
+  ])('are those that a run can finish which is %s', (_, minutes, actualSeconds, expected) => {
+    const durations = { a: 600, b: 300, c: 200, d: 100 }
+    const progress = { elapsedSeconds: 60 * minutes, recordedSeconds: 4500, actualSeconds }
+    expect(inTime(Object.keys(durations), progress, durations)).toEqual(expected)
   })
 
   it('have room for any one component beside any shard', () => {

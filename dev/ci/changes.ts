@@ -7,6 +7,12 @@ import { root } from '../../test/support/sources.ts'
 /** Assumed for a file whose duration has not been recorded. */
 const defaultSeconds = 30
 
+/** Leaves a margin below the hour that a run may take. */
+const runSeconds = 52 * 60
+
+/** The files that run at a time on two cores, where the durations are recorded. */
+const workerCount = 3
+
 /** The paths that have changed after the commit `base`, with the latest changes first. */
 export function changedPaths(base: string): string[] {
   const git = (...args: string[]) =>
@@ -53,4 +59,29 @@ export function within(seconds: number, files: readonly string[], durations: Dur
     remaining -= needed
     return true
   })
+}
+
+/** How a run has gone so far. */
+export interface Progress {
+  readonly elapsedSeconds: number
+  /** The recorded durations of the slow files that have run. */
+  readonly recordedSeconds: number
+  /** The wall time that those files took. */
+  readonly actualSeconds: number
+}
+
+/**
+ * Those of `files` for which a run still has time. Recorded durations alone would not do: a new
+ * machine first downloads and builds servers and earlier releases, and can take twice as long.
+ */
+export function inTime(
+  files: readonly string[],
+  progress: Progress,
+  durations: Durations,
+): string[] {
+  const { elapsedSeconds, recordedSeconds, actualSeconds } = progress
+  const slowdown = Math.max(1, (workerCount * actualSeconds) / recordedSeconds)
+  const secondsPerWorker = (runSeconds - elapsedSeconds) / slowdown
+  const shortFiles = files.filter((file) => secondsOf([file], durations) <= secondsPerWorker)
+  return within(workerCount * secondsPerWorker, shortFiles, durations)
 }

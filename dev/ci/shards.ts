@@ -9,12 +9,12 @@ import { componentTests, simulationTests } from '../../test/support/test-pattern
 
 /**
  * The recorded seconds that a shard and the changed components may take together. With three files
- * at a time, that keeps a run under 55 minutes on two slow cores.
+ * at a time, that keeps a run under 55 minutes on two cores that have run the tests before.
  */
 export const maxShardedSeconds = 5700
 
-/** Enough shards to leave room for the slowest component beside any of them. */
-export const shardCount = 8
+/** Enough shards that a new machine, which has yet to download the servers, runs one in an hour. */
+export const shardCount = 12
 
 /** The slow files whose failure must not wait for the turn of a shard. */
 export const coreFiles: readonly string[] = [

@@ -18,6 +18,7 @@ export interface Run {
   readonly hasFailedStage: boolean
 }
 
+/** The stages of every run. Only some have the stage `changed`. */
 const stages = ['readme', 'unit', 'slow']
 const slowestCount = 20
 const maxMessageLength = 500
@@ -27,7 +28,7 @@ export function printSummary(run: Run): number {
   const { directory, selected, hasFailedStage } = run
   const reportOf = (stage: string) => join(directory, stage, 'results.json')
   const missingStages = stages.filter((stage) => !existsSync(reportOf(stage)))
-  const files = stages.map(reportOf).filter(existsSync).flatMap(readResults)
+  const files = [...stages, 'changed'].map(reportOf).filter(existsSync).flatMap(readResults)
   printCoverage(join(directory, 'unit/lcov.info'))
   printSlowest(files)
   printOmitted(run)

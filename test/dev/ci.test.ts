@@ -119,7 +119,7 @@ it('takes the latest changes first, and names the files for which there is no ti
   write('packages/apps/mirror/src/index.ts', '')
   const { status, stdout } = ci()
   expect(status).toBe(0)
-  expect(stdout).toMatch(/The 5 files of changed components .*\n +test\/cli: .*\n +The extended/)
+  expect(stdout).toMatch(/The 9 files of changed components .*\n +test\/cli: .*\n +The extended/)
 })
 
 it('says so if the clone lacks the last commit that has passed', () => {
