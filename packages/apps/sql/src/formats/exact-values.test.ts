@@ -20,11 +20,12 @@ async function engineOf(script: string, schema?: object) {
   const registry = memoryRegistry()
   engine.runtime.registry = registry
   if (schema) await registry.register('R-value', schema as never)
-  await engine.execute(script)
+  const plan = await engine.execute(script)
   const source = engine.catalog.sources.get('R')!
   const { valueSerde } = sourceSerdes(source, registry)
   return {
     engine,
+    plan,
     source,
     registry,
     read: async (data: Buffer) => valueSerde.deserialize(data, context),
@@ -123,6 +124,20 @@ describe('a sink', () => {
       await expect(copy([value])).rejects.toThrow(message)
     },
   )
+})
+
+it('a query adds `optional` to the schema that its Protobuf topic already has', slow, async () => {
+  const schema = { schemaType: 'PROTOBUF', schema: 'syntax = "proto3"; message M { int32 I = 1; }' }
+  const { copy, read, registry, plan } = await engineOf(
+    `CREATE STREAM s (i INT) WITH (KAFKA_TOPIC = 's');
+     CREATE STREAM r WITH (VALUE_FORMAT = 'PROTOBUF') AS SELECT i FROM s`,
+    schema,
+  )
+  const schemaId = await registry.register('R-value', schema as never)
+  for (const added of plan!.registerSchemas!) await registry.register(added.subject, added.schema)
+  expect([await copy([null]), await copy([0])]).toEqual([[null], [0]])
+  const former = await compileDataCodec(schema as never, { schemaId })
+  expect(await read(former.encode({ I: 0 }))).toEqual([0])
 })
 
 describe('a declared stream', () => {

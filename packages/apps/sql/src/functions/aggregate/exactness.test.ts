@@ -1,9 +1,13 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { formatColumns } from '../../catalog/source.ts'
-import { compilePersistentQuery } from '../../engine/compile-query.ts'
+import { compilePersistentQuery, replan } from '../../engine/compile-query.ts'
+import { allSteps } from '../../plan/steps.ts'
 import { type Input, TestEngine } from '../../testing/test-engine.ts'
+import { foldOf } from '../../topology/aggregate.ts'
+import { evaluationContext } from '../../topology/runtime.ts'
 import { Decimal } from '../../types/value.ts'
+import { builtInFunctions } from '../built-in.ts'
 import { mean, nearest, type PartialSums, plus } from './partial-sums.ts'
 
 const engineOf = (type: string) =>
@@ -52,6 +56,21 @@ describe.each(['s', 't'])('over %s', (from) => {
   ])('%s of %s is exact', { timeout: 60_000 }, async (call, type, values, expected) => {
     expect(await resultOf(call, type, values, from)).toBe(expected)
   })
+})
+
+it.each([
+  ['COLLECT_LIST(v)', (size: number) => series(size).map(String)],
+  ['COLLECT_SET(v)', (size: number) => series(size).map(String)],
+  ['HISTOGRAM(v)', (size: number) => new Map(series(size).map((it) => [`${it}`, 1n]))],
+])('%s holds 100,000 values, and fails with one more', async (call, stateOf) => {
+  const engine = await engineOf('STRING')
+  await engine.execute(`CREATE TABLE r AS SELECT k, ${call} FROM s GROUP BY k`)
+  const [query] = engine.catalog.queries.values()
+  const step = allSteps(replan(query!, builtInFunctions)).find((it) => it.kind === 'aggregate')!
+  const fold = foldOf(step, evaluationContext(engine.runtime))
+  const full = fold.add(['a'], ['99999'], [stateOf(99_999)])
+  expect(fold.rowOf(full, ['a'])).toEqual(['a', stateOf(100_000)])
+  expect(() => fold.rowOf(fold.add(['a'], ['x'], full), ['a'])).toThrow('more than 100000 values')
 })
 
 it('a sum is inserted into a column of the type of its argument while it fits', async () => {
