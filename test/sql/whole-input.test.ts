@@ -19,15 +19,20 @@ const stream = (name: string) =>
   `CREATE STREAM ${name} (k STRING KEY, v INT) WITH (KAFKA_TOPIC='${name}', PARTITIONS=1, VALUE_FORMAT='JSON');`
 const sortedRows = async (sql: string) => (await queryRows(server, sql)).sort()
 
-beforeAll(async () => {
-  cluster = resources.use(await startCluster({ config: smallInternalTopics }))
-  client = resources.use(await connect(cluster.bootstrap))
+function startServer(): Promise<RunningService> {
   const config = {
     'bootstrap.servers': cluster.bootstrap,
     'ksql.streams.state.dir': join(cluster.directory, 'sql'),
     'ksql.query.threads': 1,
   }
-  server = resources.use(await startService(sqlServer, { config }))
+  return startService(sqlServer, { config })
+}
+
+beforeAll(async () => {
+  cluster = resources.use(await startCluster({ config: smallInternalTopics }))
+  client = resources.use(await connect(cluster.bootstrap))
+  server = await startServer()
+  resources.defer(() => server[Symbol.asyncDispose]())
 })
 afterAll(() => resources.disposeAsync())
 
@@ -42,6 +47,65 @@ it('a stream that is created again has each row once', async () => {
   await executeSql(server, create)
   await expect.poll(copies, poll).toEqual([[1]])
   await executeSql(server, `DROP STREAM copies DELETE TOPIC; ${create} DROP STREAM copies;`)
+})
+
+it.each(['FALSE', 'TRUE'])(
+  'the rows of a table stay in their partitions when its topic grows, with ORDERED = %s',
+  async (ordered) => {
+    const [input, output] = [`IN_${ordered}`, `OUT_${ordered}`]
+    const keys = Array.from({ length: 20 }, (_, index) => `key-${index}`)
+    await executeSql(
+      server,
+      `CREATE TABLE ${input} (k STRING PRIMARY KEY, v INT)
+         WITH (KAFKA_TOPIC='${input}', PARTITIONS=2, VALUE_FORMAT='JSON');
+       CREATE TABLE ${output} WITH (ORDERED = ${ordered}) AS SELECT * FROM ${input};`,
+    )
+    await using producer = client.producer()
+    await using consumer = client.partitionConsumer()
+    /** The last value of each key in each partition, which is what compaction leaves. */
+    const compacted = new Map()
+    async function write(value: string | null, expected: string | null) {
+      await producer.sendAll(keys.map((key) => ({ topic: input, key, value })))
+      const values = async () => {
+        for (const { partition, records } of await consumer.poll({ timeoutMs: 100 }))
+          for (const it of records)
+            compacted.set(`${partition} ${it.key}`, it.value && `${it.value}`)
+        return [...compacted.values()]
+      }
+      await expect.poll(values, poll).toEqual(keys.map(() => expected))
+    }
+    const assign = (partitions: number[]) =>
+      consumer.assign(partitions.map((it) => ({ topic: output, partition: it, offset: 0n })))
+    await assign([0, 1])
+    await write('{"v":1}', '{"V":1}')
+    await client.admin.createPartitions(output, 5)
+    await assign([2, 3, 4])
+    await server[Symbol.asyncDispose]()
+    server = await startServer()
+    await write('{"v":2}', '{"V":2}')
+    await write(null, null)
+    await executeSql(server, `DROP TABLE ${output};`)
+  },
+)
+
+it('DESCRIBE shows the precision of times', async () => {
+  const sql = `CREATE STREAM times (t TIMESTAMP)
+    WITH (KAFKA_TOPIC='times', PARTITIONS=1, VALUE_FORMAT='JSON'); DESCRIBE times;`
+  const { stdout } = await naru(['sql', '--server', server.url, '-e', sql])
+  expect(stdout).toContain('TIMESTAMP(3)')
+})
+
+it('a header whose name is not UTF-8 fails a query of the headers', async () => {
+  await executeSql(
+    server,
+    `CREATE STREAM tagged (v INT, h ARRAY<STRUCT<key STRING, value BYTES>> HEADERS)
+       WITH (KAFKA_TOPIC='tagged', PARTITIONS=1, VALUE_FORMAT='JSON');`,
+  )
+  await using producer = client.producer()
+  const headers = [{ key: '\uFFFD', rawKey: Buffer.of(0xff), value: null }]
+  await producer.send({ topic: 'tagged', value: '{"v":1}', headers })
+  expect(await sortedRows('SELECT v FROM tagged')).toEqual([[1]])
+  await expect(sortedRows('SELECT h FROM tagged')).rejects.toThrow(/utf-8/i)
 })
 
 it('a push query hides aborted rows, with and without state', async () => {

@@ -133,6 +133,7 @@ export function persistentTopology(
         name: ordering && 'output',
         ordering,
         emitsVersions,
+        keepsPartitions: root.isTable,
       })
   }
   return {

@@ -72,6 +72,13 @@ export interface Produced<K, V> extends Named, Serdes<K, V> {
    * instead of the latest that it combines. Default: false.
    */
   readonly emitsVersions?: boolean | undefined
+  /**
+   * Writes only the partitions that the topic had when the application first wrote it. A key that
+   * moved would leave its old row behind, which neither an update nor a tombstone then replaces.
+   *
+   * @internal
+   */
+  readonly keepsPartitions?: boolean | undefined
 }
 
 /** The options of `KStream.repartition`. */

@@ -180,7 +180,7 @@ export function sink<K, V>(
   options: Produced<K, V> = {},
 ): void {
   const { graph } = flow
-  const { ordering, partitioner, emitsVersions } = options
+  const { ordering, partitioner, emitsVersions, keepsPartitions } = options
   if (ordering !== undefined && ordering !== 'repartition' && ordering !== 'inPlace')
     throw new TopologyError(`ordering must be repartition or inPlace, got ${ordering}`)
   const name = graph.name('sink', options)
@@ -197,6 +197,7 @@ export function sink<K, V>(
     partitioner,
     isOrdered: ordering !== undefined,
     emitsVersions,
+    keepsPartitions,
   })
   if (emitsVersions) graph.requireVersions(name)
 }

@@ -9,6 +9,7 @@ import { TopologyError } from '../errors.ts'
 import { withInheritance } from '../topology/inherited-placement.ts'
 import {
   orderedOutputsOf,
+  type PartitionLayout,
   resolvePartitions,
   type Subtopology,
   type TopologyPlan,
@@ -20,6 +21,7 @@ import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { findInputChanges } from './input-changes.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
+import { updateOutputCounts } from './manifest.ts'
 import { beginMigration, finishMigration } from './migration.ts'
 import type { TopicLimits } from './topic-limits.ts'
 
@@ -47,6 +49,8 @@ export interface Deployment {
   readonly recreatedInputs: ReadonlySet<string>
   /** The partition count of each input topic when the application first read it. */
   readonly initialCounts: ReadonlyMap<string, number>
+  /** How many partitions are written of each output of a sink with `keepsPartitions`. */
+  readonly outputCounts: ReadonlyMap<string, number>
   /** Changes when the application is reset. */
   readonly incarnation: string
 }
@@ -79,11 +83,16 @@ export async function deploy(
   const create = config.producer?.allowAutoTopicCreation ?? true
   const requireOutput = (name: string) =>
     requireTopic('Output', name, client.topic(name, { create }))
+  const outputCounts = new Map<string, number>()
+  for (const name of keptOutputsOf(plan)) {
+    const { length } = (await requireOutput(name)).partitions
+    outputCounts.set(name, Math.min(length, stored.outputCounts.get(name) ?? length))
+  }
   const orderedOutputs = orderedOutputsOf(plan)
   const gatheredOutputs: TopicView[] = []
   for (const [topic, name] of orderedOutputs) {
     const view = await requireOutput(name)
-    if (!counts.has(name)) counts.set(name, view.partitions.length)
+    if (!counts.has(name)) counts.set(name, outputCounts.get(name) ?? view.partitions.length)
     if (isGatheredTopic(topic)) gatheredOutputs.push(view)
   }
   const layout = resolvePartitions(plan, counts)
@@ -101,13 +110,28 @@ export async function deploy(
     config,
   )
   if (stored.isEarlier) await finishMigration(client, plan, stored.inheritance, applicationId)
+  const unlisted = [...outputCounts].filter(([name, it]) => it !== stored.outputCounts.get(name))
+  if (unlisted.length > 0) await updateOutputCounts(client, applicationId, unlisted)
   for (const view of internal.views) topics.set(view.name, view)
   const outputs = plan.subtopologies.flatMap(({ sinkTopics }) => sinkTopics).concat(sideOutputs)
   await Promise.all(outputs.map(requireOutput))
   await limits.load(client, new Set([...outputs, ...internal.views.map(({ name }) => name)]))
 
-  const tasks = plan.subtopologies.flatMap((subtopology) =>
-    Array.from({ length: layout.taskCounts[subtopology.id] ?? 0 }, (_, partition) => ({
+  const tasks = tasksOf(plan, layout, countOf)
+  const { manifestId: incarnation } = internal
+  const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
+  const inputChanges = await findInputChanges(client, applicationId, incarnation, inputs)
+  const found = { ...inputChanges, outputCounts, incarnation }
+  return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
+}
+
+function tasksOf(
+  { subtopologies }: TopologyPlan,
+  { taskCounts }: PartitionLayout,
+  countOf: (topic: string) => number,
+): TaskSpec[] {
+  return subtopologies.flatMap((subtopology) =>
+    Array.from({ length: taskCounts[subtopology.id] ?? 0 }, (_, partition) => ({
       id: `${subtopology.id}_${partition}`,
       subtopologyId: subtopology.id,
       hasChangelog: subtopology.stores.some((store) => store.changelogConfig !== undefined),
@@ -118,11 +142,13 @@ export async function deploy(
         .map((topic) => ({ topic, partition })),
     })),
   )
-  const { manifestId: incarnation } = internal
-  const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
-  const inputChanges = await findInputChanges(client, applicationId, incarnation, inputs)
-  const found = { ...inputChanges, incarnation }
-  return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
+}
+
+function keptOutputsOf({ subtopologies }: TopologyPlan): string[] {
+  const sinks = subtopologies.flatMap(({ nodes }) => nodes).filter((node) => node.kind === 'sink')
+  return sinks.flatMap(({ topic, keepsPartitions, isRepartition }) =>
+    keepsPartitions && !isRepartition && typeof topic === 'string' ? topic : [],
+  )
 }
 
 async function withReroutes(

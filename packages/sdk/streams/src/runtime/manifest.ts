@@ -10,6 +10,9 @@ export const manifestTopicOf = (applicationId: string) => `${applicationId}-stre
 /** Begins the key of an input topic's IDs. No application ID has a colon. */
 const inputPrefix = 'input:'
 
+/** Begins the key of the partition count with which an output is written. */
+const outputPrefix = 'output:'
+
 /**
  * The key of the entry that marks an application whose DSL operators read only repartition topics.
  * Earlier releases kept their state in the tasks of the input partitions.
@@ -28,7 +31,7 @@ export const repartitionContent = 'repartitioned records'
 export interface ManifestEntry {
   /** Describes what the topic holds. */
   readonly content: string
-  /** For an input topic, its partition count when it was listed. */
+  /** For an input or output topic, its partition count when it was listed. */
   readonly partitions?: number
   /** For a changelog, the partition counts of the input topics that reach its store directly. */
   readonly inputCounts?: Readonly<Record<string, number | undefined>>
@@ -52,6 +55,8 @@ export interface Layout {
   /** Whether only releases without `layoutKey` have run the application. */
   readonly isEarlier: boolean
   readonly inheritance: Inheritance | undefined
+  /** The partition counts of the outputs of sinks with `keepsPartitions`, by name. */
+  readonly outputCounts: ReadonlyMap<string, number>
 }
 
 export async function readLayout(client: Client, applicationId: string): Promise<Layout> {
@@ -67,7 +72,13 @@ export async function readLayout(client: Client, applicationId: string): Promise
   )
   const isMarked = values.has(layoutKey)
   const { inheritance }: Partial<ManifestEntry> = JSON.parse(values.get(inheritanceKey) ?? '{}')
-  return { manifest, isMarked, isEarlier: values.size > 0 && !isMarked, inheritance }
+  const outputCounts = new Map<string, number>(
+    values
+      .entries()
+      .filter(([key]) => key.startsWith(outputPrefix))
+      .map(([key, value]) => [key.slice(outputPrefix.length), JSON.parse(value).partitions]),
+  )
+  return { manifest, isMarked, isEarlier: values.size > 0 && !isMarked, inheritance, outputCounts }
 }
 
 /** The IDs of the input topics, by name, as the application has last seen them in this cluster. */
@@ -93,6 +104,17 @@ export function updateInputIds(
       { content: 'input', partitions: partitions.length, created: { topicId, manifestId } },
     ] as const
   return updateManifest(client, applicationId, inputs.map(entryOf))
+}
+
+export function updateOutputCounts(
+  client: Client,
+  applicationId: string,
+  counts: Iterable<readonly [topic: string, partitions: number]>,
+): Promise<void> {
+  const entries = [...counts].map(
+    ([topic, partitions]) => [outputPrefix + topic, { content: 'output', partitions }] as const,
+  )
+  return updateManifest(client, applicationId, entries)
 }
 
 async function readValues(client: Client, applicationId: string, keyPrefix: string) {

@@ -34,6 +34,7 @@ export class StreamsProducer implements RecordCollector {
   readonly #consumer: TaskConsumer
   readonly #producer: Producer
   readonly #limits: TopicLimits
+  readonly #outputCounts: Deployment['outputCounts']
   readonly #lookup: { readonly create: boolean }
   readonly #endOffsets = new Map<string, LogOffset>()
   #collected: OutputRecord[] = []
@@ -50,12 +51,13 @@ export class StreamsProducer implements RecordCollector {
     consumer: TaskConsumer,
     config: StreamsConfig,
     processId: string,
-    { plan, limits }: Deployment,
+    { plan, limits, outputCounts }: Deployment,
   ) {
     this.isTransactional = config.processingGuarantee === 'exactly_once'
     this.#client = client
     this.#consumer = consumer
     this.#limits = limits
+    this.#outputCounts = outputCounts
     const stores = plan.subtopologies.flatMap(({ stores }) => stores)
     const changelogs = new Set(stores.map(({ topic }) => topic))
     this.#lookup = { create: config.producer?.allowAutoTopicCreation ?? true }
@@ -166,7 +168,7 @@ export class StreamsProducer implements RecordCollector {
     if (collected.length === 0) return
     this.#collected = []
     this.#collectedBytes = 0
-    const counts = new Map<string, number>()
+    const counts = new Map(this.#outputCounts)
     for (const { topic, partition } of collected) {
       if (typeof partition !== 'function' || counts.has(topic)) continue
       counts.set(topic, (await this.#client.topic(topic, this.#lookup)).partitions.length)

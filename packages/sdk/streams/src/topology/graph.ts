@@ -61,6 +61,8 @@ export interface SinkOptions<K = unknown, V = unknown> {
   readonly isOrdered?: boolean | undefined
   /** @internal */
   readonly emitsVersions?: boolean | undefined
+  /** @internal */
+  readonly keepsPartitions?: boolean | undefined
 }
 
 export interface SourceNode extends SourceOptions {
