@@ -45,6 +45,9 @@ function componentProject(name: string, { setup = [] }: Component) {
   const usesBundle = !isExtended && !isMutated && name !== 'packaging'
   const setups = ['support/java-tools-ready.ts', ...setup]
   if (usesBundle) setups.push('support/bundle/setup.ts')
+  // These keep two cores busy, and fail if the cluster is slow to recover. Beside two other files,
+  // a broker gets a tenth of a core and misses those deadlines.
+  const needsMachine = name === 'endurance' || (isExtended && name === 'faults')
   const nodeOptions = `${process.env['NODE_OPTIONS'] ?? ''} --require=${JSON.stringify(bundleHook)}`
   return project({
     name,
@@ -54,9 +57,7 @@ function componentProject(name: string, { setup = [] }: Component) {
       env: { NODE_OPTIONS: nodeOptions },
       setupFiles: ['test/support/quick-imports.ts', ...setupFiles],
     }),
-    // An extended fault run keeps two cores busy, and fails if the cluster is slow to recover.
-    // Beside two others, a broker gets a tenth of a core and misses those deadlines.
-    ...(isExtended && name === 'faults' && { fileParallelism: false }),
+    ...(needsMachine && { fileParallelism: false }),
     testTimeout: isExtended ? 1_800_000 : 300_000,
     // The first run downloads the servers.
     hookTimeout: 1_200_000,
