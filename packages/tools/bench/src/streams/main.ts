@@ -2,6 +2,7 @@
  * Runs one workload with `@naru/streams`. `StreamsBench.java` has the same ones.
  * Prints a line after the warm-up and one after the last commit, then waits for its input to close.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { serdes } from '@naru/client'
 import { KafkaStreams, StreamsBuilder } from '@naru/streams'
 import { delayCommits } from './delay-commits.ts'
@@ -48,6 +49,9 @@ const streams = new KafkaStreams(builder.build(), {
 // A recovery would count records twice.
 await streams.on('recovery', finished.reject).start()
 await finished.promise
+// The last records may still be in a repartition topic.
+do await sleep(100)
+while (streams.tasks.some(({ lag }) => lag !== 0))
 await streams.close()
 process.stdout.write('done\n')
 process.stdin.resume()
