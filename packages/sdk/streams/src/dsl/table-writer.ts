@@ -33,13 +33,23 @@ interface PendingUpdate {
   readonly window: Window | undefined
   /** The value before the first update. */
   readonly oldData: Binary | null
-  readonly newData: Binary | null
-  readonly timestamp: number
-  readonly headers: StreamRecord['headers']
-  readonly position: Step['position']
-  readonly sequence: number
+  newData: Binary | null
+  timestamp: number
+  headers: StreamRecord['headers']
+  position: Step['position']
+  sequence: number
   /** The event time at which it was made. */
-  readonly time: number
+  time: number
+}
+
+/** A key keeps one object until the commit. A new one for each record would outlive a scavenge. */
+function swapChanges(a: PendingUpdate, b: PendingUpdate): void {
+  ;[a.newData, b.newData] = [b.newData, a.newData]
+  ;[a.timestamp, b.timestamp] = [b.timestamp, a.timestamp]
+  ;[a.headers, b.headers] = [b.headers, a.headers]
+  ;[a.position, b.position] = [b.position, a.position]
+  ;[a.sequence, b.sequence] = [b.sequence, a.sequence]
+  ;[a.time, b.time] = [b.time, a.time]
 }
 
 export class TableWriter implements UpdateBuffer {
@@ -116,21 +126,26 @@ export class TableWriter implements UpdateBuffer {
     if (previous === undefined && oldData === null && newData === null) return
     const time = context.time?.time ?? Infinity
     if (time < this.#heldTime) this.#heldTime = time
-    this.#pending.set(id, {
+    const [position, sequence] = [context.recordMetadata, this.#sequence++]
+    const update = {
       id,
       key,
       window,
-      oldData: previous === undefined ? oldData : previous.oldData,
+      oldData,
       newData,
       timestamp,
       headers,
-      position: context.recordMetadata,
-      sequence: this.#sequence++,
+      position,
+      sequence,
       time,
-    })
-    context.task.runner.onRollback(() =>
-      previous === undefined ? this.#pending.delete(id) : this.#pending.set(id, previous),
-    )
+    }
+    if (previous === undefined) {
+      this.#pending.set(id, update)
+      context.task.runner.onRollback(() => this.#pending.delete(id))
+    } else {
+      swapChanges(previous, update)
+      context.task.runner.onRollback(() => swapChanges(previous, update))
+    }
   }
 
   /** In order of last update, so that no update follows one that closed its window. */

@@ -54,6 +54,15 @@ export class Idleness {
   }
 }
 
+/** The position that an input had to reach at some lookups. */
+interface Goal {
+  readonly position: bigint
+  readonly lookups: readonly Lookup[]
+  /** The earliest `requestedAt` and `pendingTime` of the lookups. */
+  readonly requestedAt: number
+  readonly pendingTime: number
+}
+
 /** Decides the state of one empty partition or channel. */
 export class IdleDetector {
   readonly #idleness: Idleness
@@ -61,7 +70,7 @@ export class IdleDetector {
   readonly #positionAt: (ends: Ends) => bigint
   #timer: 'stopped' | { readonly endsAt: number } | 'expired' = 'stopped'
   /** The position that shows that there is no backlog as of `lookups`. */
-  #goal: { readonly lookups: readonly Lookup[]; readonly position: bigint } | undefined
+  #goal: Goal | undefined
 
   constructor(idleness: Idleness, topic: string, positionAt: (ends: Ends) => bigint) {
     this.#idleness = idleness
@@ -98,20 +107,36 @@ export class IdleDetector {
    * @param marginMs How much earlier than that a lookup may be, to limit their rate.
    */
   isLoaded(head: Head, position: bigint, marginMs = 0): boolean {
+    const goal = this.#goal
+    const writtenAt = head.dueAt ?? head.queue.batch.fetchedAt - marginMs
+    // This runs for each record, and nearly all of them precede every lookup.
+    const isCovered = goal && writtenAt <= goal.requestedAt && head.mergeTime < goal.pendingTime
+    return (
+      (isCovered || this.#updateGoal(head, marginMs)) && position >= (this.#goal as Goal).position
+    )
+  }
+
+  /** Returns whether the goal's lookups cover `head`. */
+  #updateGoal(head: Head, marginMs: number): boolean {
     const covers = (lookup: Lookup) =>
       precedes(head, lookup, marginMs) && head.mergeTime < (lookup.pendingTime ?? Infinity)
     // The goal is replaced only if its lookups are too old for this record. If it followed each new
     // lookup, a busy input would never reach it.
-    if (!this.#goal?.lookups.every(covers)) {
-      const isRecent = (lookup: Lookup) =>
-        covers(lookup) ||
-        (precedes(head, lookup, marginMs) &&
-          !this.#idleness.hasReached(lookup.requestedAt + sortingPollMs))
-      const ends = this.#idleness.endsFor(this.#topic, isRecent)
-      if (!ends?.lookupsOf(this.#topic).every(covers)) return false
-      this.#goal = { lookups: ends.lookupsOf(this.#topic), position: this.#positionAt(ends) }
+    if (this.#goal?.lookups.every(covers)) return true
+    const isRecent = (lookup: Lookup) =>
+      covers(lookup) ||
+      (precedes(head, lookup, marginMs) &&
+        !this.#idleness.hasReached(lookup.requestedAt + sortingPollMs))
+    const ends = this.#idleness.endsFor(this.#topic, isRecent)
+    const lookups = ends?.lookupsOf(this.#topic)
+    if (ends === undefined || !lookups?.every(covers)) return false
+    this.#goal = {
+      position: this.#positionAt(ends),
+      lookups,
+      requestedAt: Math.min(...lookups.map((it) => it.requestedAt)),
+      pendingTime: Math.min(...lookups.map((it) => it.pendingTime ?? Infinity)),
     }
-    return position >= this.#goal.position
+    return true
   }
 }
 

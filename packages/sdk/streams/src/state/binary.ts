@@ -13,7 +13,17 @@ export function int32(value: number): Binary {
 
 /** Big-endian two's complement, so non-negative values sort numerically. */
 export function int64(value: number): Binary {
-  return int32(Math.floor(value / 2 ** 32)) + int32(value)
+  const high = Math.floor(value / 2 ** 32)
+  return String.fromCharCode(
+    high >>> 24,
+    (high >>> 16) & 255,
+    (high >>> 8) & 255,
+    high & 255,
+    value >>> 24,
+    (value >>> 16) & 255,
+    (value >>> 8) & 255,
+    value & 255,
+  )
 }
 
 export function readInt32(data: Binary, at: number): number {

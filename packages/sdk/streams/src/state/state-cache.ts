@@ -58,6 +58,11 @@ export class WriteBehindCache {
   readonly budget: StateCache
   readonly #bytes: ByteStore
   readonly #items = new Map<Binary, CacheItem>()
+  /** An update reads its item several times in a row, and a large map is slow to search. */
+  readonly #last: { id: Binary | undefined; item: CacheItem | undefined } = {
+    id: undefined,
+    item: undefined,
+  }
   #dirty: CacheItem[] = []
   #isPersisting = false
 
@@ -71,6 +76,17 @@ export class WriteBehindCache {
     return this.#dirty
   }
 
+  /** The item, if it is in memory. */
+  cached(id: Binary): CacheItem | undefined {
+    const last = this.#last
+    if (id !== last.id || last.item === undefined) {
+      last.id = id
+      last.item = this.#items.get(id)
+    }
+    if (last.item !== undefined) last.item.wasReused = true
+    return last.item
+  }
+
   /**
    * Returns the item, which is valid until the next `trim`. Absent keys are cached too.
    * @param skipRead Avoids the disk when the caller knows that the stored value is irrelevant.
@@ -80,13 +96,11 @@ export class WriteBehindCache {
     Item: new (id: Binary, stored: Binary | null) => T,
     skipRead = false,
   ): T {
-    const cached = this.#items.get(id)
-    if (cached !== undefined) {
-      cached.wasReused = true
-      return cached as T
-    }
+    const cached = this.cached(id)
+    if (cached !== undefined) return cached as T
     const item = new Item(id, skipRead ? null : this.#read(id))
     this.#items.set(id, item)
+    this.#last.item = item
     this.#charge(item)
     return item
   }
@@ -133,6 +147,7 @@ export class WriteBehindCache {
   }
 
   sweep(): void {
+    this.#last.item = undefined
     for (const item of this.#items.values()) {
       if (item.isDirty) continue
       if (item.wasReused) {
@@ -149,6 +164,7 @@ export class WriteBehindCache {
     this.#unpin()
     for (const item of this.#items.values()) this.budget.usedBytes -= item.chargedBytes
     this.#items.clear()
+    this.#last.item = undefined
     this.budget.members.delete(this)
   }
 

@@ -12,6 +12,7 @@ import {
   toBuffer,
 } from './binary.ts'
 import type { ByteStore } from './byte-store.ts'
+import { type Checkpoint, layoutOf, readCheckpoint } from './checkpoint.ts'
 import type { Journal } from './codec.ts'
 import { Entry } from './entry.ts'
 import {
@@ -55,38 +56,6 @@ export interface ChangelogRecord {
 type LoggedRecord = Required<Omit<ChangelogRecord, 'offset'>> & { readonly timestamp: number }
 
 type TimeRange = Readonly<Record<'min' | 'max', number>>
-
-interface Checkpoint {
-  readonly layout: string
-  readonly segmentMs: number
-  offsets: string[]
-  segments: number[]
-  /** By segment, a changelog offset at or before its first record. Absent means 0. */
-  firstOffsets?: Record<number, string>
-  /** The latest window start or session end. */
-  maxTime: number
-  /** The `retentionTime` of the last commit, if it was before `maxTime`. */
-  heldTime?: number | undefined
-  /** The `pendingWork` of the last commit. */
-  pendingWork?: string | undefined
-  pageCount: number
-  sequence: number
-}
-
-function readCheckpoint(bytes: ByteStore): Checkpoint | undefined {
-  const stored = bytes.get(toBuffer(checkpointKey))
-  return stored && JSON.parse(stored.toString())
-}
-
-/** The `offsets` of a store that is not open. */
-export function checkpointedOffsets(bytes: ByteStore): bigint[] {
-  return readCheckpoint(bytes)?.offsets.map(BigInt) ?? []
-}
-
-/** Stores with equal layouts can read each other's local data. */
-export function layoutOf({ kind, keyIndex = true, timeIndex = true }: PlannedStore): string {
-  return `v1 ${kind} keyIndex=${keyIndex} timeIndex=${timeIndex && kind !== 'keyValue'}`
-}
 
 /** A time slice of a store, which expires as a whole. A key-value store has only segment 0. */
 interface Segment {
@@ -339,6 +308,8 @@ export class StateStore {
   /** The entry with this ID, present or not. It may be written until the next store access. */
   entry(id: Binary, skipRead = false): Entry {
     this.#cache.budget.trim()
+    const cached = this.#cache.cached(id)
+    if (cached !== undefined) return cached as Entry
     const isNew = this.#isTimed && timeOfId(id) > this.#maxStoredTime
     return this.#cache.load(id, Entry, skipRead || isNew)
   }

@@ -35,11 +35,12 @@ import type { Timestamped, TypedStore } from './typed-store.ts'
 const maxTime = Number.MAX_SAFE_INTEGER
 const horizonId = keyValueId('h')
 const queuePrefix = keyValueId('x')
+const versionPrefix = keyValueId('v')
 const tombstone = ''
 /** Bounds the work of `expire`. A write adds fewer entries than this, so expiry keeps up. */
 const deletionsPerCall = 8
 
-const versionsOf = (id: Binary) => keyValueId(`v${sized(keyOfId(id))}`)
+const versionsOf = (id: Binary) => versionPrefix + sized(keyOfId(id))
 const spansOf = (id: Binary) => keyValueId(`u${sized(keyOfId(id))}`)
 const inverted = (timestamp: number) => int64(maxTime - Math.min(timestamp, maxTime))
 
@@ -69,6 +70,8 @@ export class VersionedStore {
   readonly #firstVersionBefore: number
   /** A lower bound of the first time in the expiry queue, which spares most calls a scan. */
   #nextDue = 0
+  /** False while no key has had a second version, which spares each lookup a scan. */
+  #mayHaveVersions: boolean
 
   constructor(table: TypedStore, replaced: StateStore, journal: Journal, history: History) {
     this.#table = table
@@ -76,6 +79,7 @@ export class VersionedStore {
     this.#journal = journal
     this.#queueStepMs = Math.max(1, Math.floor(history.retentionMs / 16))
     this.#firstVersionBefore = history.firstVersionBefore
+    this.#mayHaveVersions = !replaced.scan(versionPrefix, prefixEnd(versionPrefix)).next().done
   }
 
   /** The time from which no version has expired. */
@@ -90,7 +94,9 @@ export class VersionedStore {
 
   /** The row as of `time`, or null if the key had none. */
   get(id: Binary, time: number): Timestamped<unknown> | null {
-    const [earlier] = this.#versions(id, time)
+    const earlier: Entry | undefined = this.#mayHaveVersions
+      ? this.#versions(id, time).next().value
+      : undefined
     const last = this.#table.raw.entry(id)
     if (last.data !== null && last.timestamp <= time && last.timestamp >= (earlier?.timestamp ?? 0))
       return { value: this.#table.decode(last), timestamp: last.timestamp }
@@ -150,6 +156,7 @@ export class VersionedStore {
       this.#write(prefix + inverted(replaced.timestamp), `r${replaced.data}`, replaced.timestamp)
     if (isDeletion) this.#write(prefix + inverted(timestamp), tombstone, timestamp)
     if (!isKept && !isDeletion) return
+    this.#mayHaveVersions = true
     if (isDeletion && timestamp < this.#firstVersionBefore)
       this.#enqueue(id, this.#firstVersionBefore, timestamp)
     this.#enqueue(id, Math.max(timestamp, isKept ? replaced.timestamp : 0), timestamp)
