@@ -16,7 +16,12 @@ import {
 } from '@naru/streams'
 import { fence, findUndrained } from '@naru/streams/internal'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { layoutKey, manifestTopicOf } from '../../packages/sdk/streams/src/runtime/manifest.ts'
+import {
+  layoutKey,
+  manifestTopicOf,
+  readManifest,
+  updateManifest,
+} from '../../packages/sdk/streams/src/runtime/manifest.ts'
 import { StateStore } from '../../packages/sdk/streams/src/state/state-store.ts'
 import { naru } from '../support/naru.ts'
 import { describeOnNaruAndKafka, uniqueName } from '../support/naru-and-kafka.ts'
@@ -641,6 +646,39 @@ describeOnNaruAndKafka((broker) => {
     expect(await undrained()).toEqual(source)
   })
 
+  it('rejects a group of 10996fde5, and then keeps that release from reading its blocks', async () => {
+    const { client } = broker
+    const app = await application()
+    const topic = `${app.id}-by-key-repartition`
+    const entry = async () => (await readManifest(client, app.id)).get(topic)!
+    await (await app.start(regroup)).close()
+    const { content, created } = await entry()
+    await updateManifest(client, app.id, [
+      [topic, { content: 'repartitioned records', created: created! }],
+    ])
+    const joined = Promise.withResolvers<void>()
+    const former = client.groupMembership(
+      { groupId: app.id },
+      {
+        protocolType: 'naru-streams',
+        protocols: async () => [{ name: 'v1-any', metadata: Buffer.alloc(0) }],
+        assign: () => new Map(),
+        onAssigned: async () => joined.resolve(),
+        onRevoked: async () => {},
+        onLost() {},
+      },
+    )
+    const running = former.run()
+    await joined.promise
+    await expect(app.start(regroup)).rejects.toThrow('members of another release')
+    expect((await entry()).content).toBe('repartitioned records')
+    await former.close()
+    await running
+    await app.send()
+    await expectCounts(await app.start(regroup), 1)
+    expect(await entry()).toMatchObject({ content, created })
+  })
+
   it('logs an open transaction that holds it up, and commits leader epochs', async () => {
     const app = await application()
     await app.send()
@@ -738,10 +776,10 @@ describeOnNaruAndKafka((broker) => {
     await client.admin.createTopic(foreign, { partitions: 1 })
     await app.send()
     const first = await app.start(regroup, { maintenanceIntervalMs: 100 })
-    const logStarts = () => client.offsets(`${app.id}-by-key-repartition`, 'earliest')
-    await poll(async () => (await logStarts()).values().reduce((a, b) => a + b)).toBe(
-      BigInt(keys.length),
-    )
+    const offsets = (at: 'earliest' | 'latest') =>
+      client.offsets(`${app.id}-by-key-repartition`, at)
+    await expectCounts(first, 1)
+    await poll(() => offsets('earliest')).toEqual(await offsets('latest'))
     const reset = () => cli(['streams', 'reset', app.id, '--yes'])
     expect((await reset()).stderr).toContain('NON_EMPTY_GROUP')
     await first.close()

@@ -109,7 +109,6 @@ it('one trace follows a record from an HTTP POST through Streams to a sink', asy
     'POST /topics/:topic',
     'send orders',
     'process orders',
-    'send shop-by-product-repartition',
     'process shop-by-product-repartition',
     'send totals',
     'process totals',

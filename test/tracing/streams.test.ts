@@ -88,7 +88,6 @@ it.each(['at_least_once', 'exactly_once'] as const)(
     const processed = [`${input} z`, `send ${input}`, `process ${input}`]
     expect((await pathsOf(output))['xyz']).toEqual([
       ...processed,
-      `send ${repartition}`,
       `process ${repartition}`,
       `send ${output}`,
     ])
@@ -127,9 +126,9 @@ it('a join continues the trace of its later record, even if a processor drops th
     }))
     .to('pairs')
   await runUntil(builder, ['pairs', 'lr'], { applicationId: 'join' })
-  const moved = ['send', 'process'].map((verb) => `${verb} join-join-1-right-repartition`)
+  const moved = 'process join-join-1-right-repartition'
   expect(await pathsOf('pairs')).toEqual({
-    lr: ['right r', 'send right', 'process right', ...moved, 'send pairs'],
+    lr: ['right r', 'send right', 'process right', moved, 'send pairs'],
   })
 })
 
@@ -142,9 +141,8 @@ it('a suppressed update keeps its own trace when another record releases it', as
     .toStream()
     .to('released')
   await runUntil(builder, ['released', 'held'], { applicationId: 'suppress' })
-  const moved = ['process rows', 'send suppress-rows-table-1-repartition']
   expect(await pathsOf('released')).toEqual({
-    held: ['rows held', 'send rows', ...moved, 'send released'],
+    held: ['rows held', 'send rows', 'process rows', 'send released'],
   })
 })
 

@@ -144,7 +144,7 @@ export class Recorder {
   }
 }
 
-/** The rows in the repartition topics whose names end with `suffix`. */
+/** The records with rows in the repartition topics whose names end with `suffix`. */
 export const backlogOf = ({ logs }: ClusterState, suffix = '-repartition') =>
   logs
     .flatMap(({ topic, records }) => (topic.endsWith(suffix) ? records : []))

@@ -66,6 +66,7 @@ export {
   decodeRecord,
   encodeBatch,
   endOffsetOf,
+  readHeaders,
   recompressBatch,
   recordChunksOf,
   recordsOf,
@@ -79,7 +80,7 @@ export { RecordRun, recordRunsOf, runColumns, runRowSize } from './record-run.ts
 export type { FieldObserver } from './record-scanner.ts'
 export { RecordScanner, recordFields } from './record-scanner.ts'
 export { RecordSelector } from './record-selector.ts'
-export { copyRange } from './record-writer.ts'
+export { copyRange, headerNameOf } from './record-writer.ts'
 export type { TimestampTarget } from './timestamp-search.ts'
 export { TimestampSearch } from './timestamp-search.ts'
 export type { ValidationRules, ValidBatch } from './validate-batch.ts'

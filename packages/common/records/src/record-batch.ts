@@ -141,7 +141,7 @@ function readRecord(reader: ByteReader, header: BatchHeader, maxHeaders?: number
   return { offset, timestamp, key, value, headers }
 }
 
-function readHeaders(reader: ByteReader, maxHeaders = 2 ** 31): RecordHeader[] {
+export function readHeaders(reader: ByteReader, maxHeaders = 2 ** 31): RecordHeader[] {
   const count = reader.varint()
   if (count < 0 || count > reader.remaining)
     throw new DecodeError(`Record has an invalid header count of ${count}`)

@@ -65,7 +65,8 @@ export function recordSize(
   let size = 1 + varlongSize(timestampDelta) + varintSize(offsetDelta)
   size += fieldSize(keyLength) + fieldSize(valueLength) + varintSize(headers.length)
   for (const header of headers)
-    size += fieldSize(Buffer.byteLength(nameOf(header))) + fieldSize(header.value?.length ?? -1)
+    size +=
+      fieldSize(Buffer.byteLength(headerNameOf(header))) + fieldSize(header.value?.length ?? -1)
   return size
 }
 
@@ -103,7 +104,7 @@ export class RecordWriter {
   headers(headers: readonly RecordHeader[]): void {
     this.#varint(headers.length)
     for (const header of headers) {
-      const name = nameOf(header)
+      const name = headerNameOf(header)
       if (typeof name === 'string') {
         this.#varint(Buffer.byteLength(name))
         this.#position += this.#bytes.write(name, this.#position)
@@ -148,7 +149,7 @@ export function copyRange(
 }
 
 /** A header that was renamed with a spread still has the `rawKey` of its old name. */
-function nameOf({ key, rawKey }: RecordHeader): string | Buffer {
+export function headerNameOf({ key, rawKey }: RecordHeader): string | Buffer {
   return rawKey !== undefined && Buffer.isBuffer(rawKey) && rawKey.toString() === key ? rawKey : key
 }
 

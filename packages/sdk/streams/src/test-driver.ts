@@ -3,6 +3,7 @@ import { type Serde, serdes } from '@naru/client'
 import { systemClock } from '@naru/platform'
 import { checkInteger, TopologyError } from './errors.ts'
 import type { OutputRecord, ProcessingOptions, TaskMetrics } from './processor/ports.ts'
+import { blockOf, rowsOf } from './processor/row-block.ts'
 import { StreamTask } from './processor/stream-task.ts'
 import { MemoryByteStore } from './state/byte-store.ts'
 import { StateCache } from './state/state-cache.ts'
@@ -104,7 +105,8 @@ export class TopologyTestDriver implements Disposable {
           subtopology,
           partition: 0,
           stores: this.#stores,
-          collector: { send: (record) => this.#collect(record) },
+          // Each row gets a block of its own, and so a commit of its own.
+          collector: { send: (record) => this.#collect(record), maxBytesOf: () => 0 },
           clock: {
             now: () => this.#now,
             monotonic: () => this.#now,
@@ -235,7 +237,9 @@ export class TopologyTestDriver implements Disposable {
   #collect(record: OutputRecord): void {
     const unread = this.#unread.get(record.topic) ?? []
     this.#unread.set(record.topic, unread)
-    unread.push(record)
+    const isInternal = this.#plan.repartitionTopics.has(record.topic)
+    const block = isInternal ? blockOf({ ...record, offset: 0n }) : undefined
+    unread.push(...(block ? rowsOf(block).map((row) => ({ ...record, ...row })) : [record]))
     this.#undelivered.push(record)
   }
 

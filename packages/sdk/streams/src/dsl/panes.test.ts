@@ -2,6 +2,7 @@ import { SeededRandom } from '@naru/fakes'
 import { describe, expect, it } from 'vitest'
 import { type LateRecord, StreamsBuilder, type Topology } from '../index.ts'
 import type { TaskOptions } from '../processor/ports.ts'
+import { blockOf, rowsOf } from '../processor/row-block.ts'
 import { textSerde } from '../state/codec.ts'
 import { TaskHarness } from '../testing/task-harness.ts'
 import { TaskSimulator } from '../testing/task-simulator.ts'
@@ -67,7 +68,11 @@ describe('the task before the repartitioning', () => {
     const subtopology = topology.plan('app', { watermarks: true }).subtopologies[0] as Subtopology
     return new TaskHarness(topology, { ...options, subtopology })
   }
-  const sentBy = (harness: TaskHarness) => harness.values(shuffled).filter(Boolean)
+  const sentBy = ({ sent }: TaskHarness) =>
+    sent
+      .flatMap((it) => (it.topic === shuffled && blockOf({ ...it, offset: 0n })) || [])
+      .flatMap(rowsOf)
+      .map(({ value }) => `${value}`)
 
   it('sends a pane when its window closes, and the others at the commit', async () => {
     const harness = harnessOf(sums())

@@ -1,18 +1,25 @@
 /**
- * The state of one channel, in the task that reads it. Its records are stamped with the upstream
+ * The state of one channel, in the task that reads it. Its rows are stamped with the upstream
  * task's event time and merge time. A progress record also tells how much input the upstream task
  * has processed (its position). progress.ts defines the stamp, and repartition-input.ts merges the
  * channels.
  */
+import type { FutureLimit } from './future-limit.ts'
 import { IdleDetector, type Idleness } from './idleness.ts'
 import type { Head, InputState } from './input.ts'
 import type { BatchInfo, InputQueue } from './input-queue.ts'
-import type { InputRecord } from './ports.ts'
-import type { StampedRecord } from './progress.ts'
+import { type Block, rowsOf, type StoredRow } from './row-block.ts'
+import type { SingleRecord } from './single-record.ts'
 import type { Step } from './step-runner.ts'
 
-/** A record without a stamp was written with watermarks disabled. */
-export type ChannelRecord = InputRecord & Partial<StampedRecord>
+/** A row, or a progress record. */
+export type ChannelRecord = StoredRow & Partial<Pick<SingleRecord, 'position'>>
+
+/** A place in a partition: a record, and the number of its rows that have been taken. */
+export interface Place {
+  readonly offset: bigint
+  readonly index: number
+}
 
 /** Buffers the records of one channel, and tracks how far its upstream task has come. */
 export class Channel {
@@ -24,9 +31,18 @@ export class Channel {
   position = 0n
   /** The highest merge time of the records that were removed. */
   #mergeTime = -1
+  /** Where the last owner of the task has stopped, until that record has been fetched. */
+  #start: Place | undefined
+  readonly #limit: FutureLimit
 
-  constructor(index: number, queue: InputQueue<ChannelRecord>, idleness: Idleness) {
+  constructor(
+    index: number,
+    queue: InputQueue<ChannelRecord>,
+    idleness: Idleness,
+    limit: FutureLimit,
+  ) {
     this.queue = queue
+    this.#limit = limit
     this.idleDetector = new IdleDetector(
       idleness,
       queue.topic,
@@ -48,9 +64,39 @@ export class Channel {
     return Math.max(this.#mergeTime, this.queue.first?.mergeTime ?? -1)
   }
 
-  add(records: readonly ChannelRecord[], cursor: bigint, batch: BatchInfo): void {
-    this.queue.add(records, { nextOffset: cursor, isCaughtUp: false }, batch)
+  /** The place below which all rows of the channel have been taken. */
+  get place(): Place {
+    const offset = this.cursor
+    return this.queue.next ?? (this.#start?.offset === offset ? this.#start : { offset, index: 0 })
   }
+
+  restore(start: Place): void {
+    this.cursor = start.offset
+    this.#start = start
+  }
+
+  /** Continues at the start of a record that the consumer has chosen. */
+  reset(offset: bigint): void {
+    this.restore({ offset, index: 0 })
+  }
+
+  add(records: readonly (Block | SingleRecord)[], cursor: bigint, batch: BatchInfo): void {
+    this.cursor = cursor
+    for (const record of records) {
+      const taken = record.offset === this.#start?.offset ? this.#start.index : 0
+      if ('bytes' in record) {
+        const decode = () => rowsOf(record).slice(taken).map(this.#trusted)
+        this.queue.add({ length: record.length - taken, decode }, batch)
+      } else this.queue.add([this.#trusted(record)], batch)
+    }
+  }
+
+  /**
+   * A writer without `maxFutureMs` may have stamped a time far in the future. That time is ignored,
+   * because it would make all further records late.
+   */
+  readonly #trusted = (row: ChannelRecord): ChannelRecord =>
+    this.#limit.isExceededBy(row.mergeTime ?? -1) ? { ...row, time: -1, mergeTime: -1 } : row
 
   /** Removes the progress records at the front. Returns whether there were any. */
   advance(): boolean {

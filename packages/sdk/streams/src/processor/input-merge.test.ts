@@ -2,10 +2,10 @@
 
 import { describe, expect, it } from 'vitest'
 import { type KStream, type LateRecord, StreamsBuilder, TopologyTestDriver } from '../index.ts'
-import { TaskHarness } from '../testing/task-harness.ts'
+import { type HarnessOptions, TaskHarness } from '../testing/task-harness.ts'
 import type { Subtopology } from '../topology/plan.ts'
-import type { InputRecord, TaskOptions } from './ports.ts'
-import { readStamp } from './progress.ts'
+import type { InputRecord, TaskOffset } from './ports.ts'
+import { blockOf, noChannel } from './row-block.ts'
 
 const topic = 'app-moved-repartition'
 const windows = { type: 'tumbling', sizeMs: 10, graceMs: 0, emit: 'onWindowClose' } as const
@@ -21,7 +21,7 @@ class Pipeline {
   readonly ends = [0n, 0n]
   readonly #create: (id: number, options: object) => TaskHarness
 
-  constructor(options: Partial<TaskOptions> = {}, before = (stream: Stream) => stream) {
+  constructor(options: HarnessOptions = {}, before = (stream: Stream) => stream) {
     const builder = new StreamsBuilder()
     const moved = before(builder.stream('in')).repartition({ name: 'moved', partitions: 1 })
     moved.mapValues(Number).to('seen')
@@ -78,9 +78,9 @@ class Pipeline {
     await this.read()
   }
 
-  async restart(options: { watermarks?: boolean } = {}): Promise<void> {
+  async restart(options: { watermarks?: boolean } = {}, flushed?: TaskOffset[]): Promise<void> {
     const { sent } = this.downstream
-    const committed = await this.downstream.commit()
+    const committed = flushed ?? (await this.downstream.commit())
     this.downstream = this.#create(1, { partition: 0, committed, changelog: sent, ...options })
     this.downstream.sent.push(...sent)
   }
@@ -195,15 +195,19 @@ describe('an upstream task', () => {
     expect(pipeline.downstream.values()).toEqual(['4'])
   })
 
-  it('that is far ahead stays in the log, also across restarts', async () => {
-    const pipeline = new Pipeline({ readAheadBytes: 5000 })
+  it.each([
+    { maxRecordBytes: 0, maxRows: 30 },
+    { maxRecordBytes: 3000, maxRows: 7 * 30 },
+  ])('that is far ahead stays in the log, also across restarts, with %j', async (limits) => {
+    const { maxRecordBytes, maxRows } = limits
+    const pipeline = new Pipeline({ readAheadBytes: 5000, maxRecordBytes })
     await pipeline.write(0, ...range(0, 500, 2))
     await pipeline.write(1, ...range(1, 500, 2))
     for (let round = 0; round < 3; round++) {
-      expect(await pipeline.read(150)).toBeLessThanOrEqual(30)
+      expect(await pipeline.read(0.15 * pipeline.log.length)).toBeLessThanOrEqual(maxRows)
       await pipeline.restart()
     }
-    expect(await pipeline.read()).toBeLessThanOrEqual(30)
+    expect(await pipeline.read()).toBeLessThanOrEqual(maxRows)
     expect(pipeline.seen).toEqual(range(0, 999))
   })
 })
@@ -213,13 +217,31 @@ describe('a repartition topic', () => {
     const pipeline = new Pipeline()
     pipeline.replaceUpstream(0, false)
     await pipeline.write(0, 3, 1, 2)
-    expect(pipeline.log.map(readStamp)).toEqual([undefined, undefined, undefined])
+    expect(pipeline.log.map(blockOf)).toMatchObject([{ channel: noChannel, length: 3 }])
     pipeline.replaceUpstream(0, true)
     await pipeline.write(0, 5, 20)
     await pipeline.write(1, 4, 20)
     await pipeline.read()
     expect([pipeline.seen, pipeline.downstream.values()]).toEqual([[3, 1, 2, 4, 5, 20, 20], ['5']])
     expect(pipeline.downstream.sent.flatMap(({ headers }) => headers)).toEqual([])
+  })
+
+  it('is read once if its task restarts within the blocks of two channels', async () => {
+    const pipeline = new Pipeline()
+    await pipeline.write(0, 1, 3, 5, 7)
+    await pipeline.write(1, 2, 4, 6, 8)
+    for (const count of [1, 2, 0, 3]) {
+      const { task } = pipeline.downstream
+      const from = Number(task.fetchOffset(topic))
+      const progress = { nextOffset: BigInt(pipeline.log.length), isCaughtUp: true }
+      if (count > 0) task.addRecords(topic, pipeline.log.slice(from), progress)
+      while (task.metrics.processedRecords < count) task.process(1)
+      await pipeline.restart({}, await task.flush())
+    }
+    expect(pipeline.seen).toEqual([1, 2, 3, 4, 5, 6])
+    await pipeline.read()
+    await pipeline.waitAndRead(1000)
+    expect(pipeline.seen).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
   })
 
   it('is read once if watermarks are disabled in the middle of a merge', async () => {

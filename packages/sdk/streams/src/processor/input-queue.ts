@@ -6,14 +6,16 @@
  * The two are equal, unless the timestamp cannot be trusted, as when it is ahead of the wall clock
  * (future-limit.ts). A `time` of -1 advances nothing.
  */
+import { serdes } from '@naru/client'
 import type { RecordPosition } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'
 import { bindSchemaHeaders } from '../state/schema-headers.ts'
 import type { SourceNode } from '../topology/graph.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import { type FutureLimit, TimeGate } from './future-limit.ts'
-import { type Origins, withoutOrigin } from './origins.ts'
+import type { Origins } from './origins.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
+import type { StoredRow } from './row-block.ts'
 import { SerdeFailure, type Step } from './step-runner.ts'
 
 export interface Source {
@@ -33,6 +35,9 @@ export class InputStep implements Step {
   readonly #input: InputRecord
   /** The record as `peek` has deserialized it for the first source node. Used only once. */
   #decoded: Decoded | undefined
+  /** The key and the value as `serdes.string` has read them, if it has. */
+  #keyText: unknown = null
+  #valueText: unknown = null
 
   constructor(queue: InputQueue, input: InputRecord, decoded: Decoded) {
     this.timestamp = decoded instanceof SerdeFailure ? -1 : decoded.timestamp
@@ -42,7 +47,7 @@ export class InputStep implements Step {
   }
 
   get position(): RecordPosition {
-    return this.#queue.origins?.read(this.#input.headers) ?? this.readAt
+    return this.#queue.origins?.positionOf(this.#input as StoredRow) ?? this.readAt
   }
 
   get readAt(): RecordPosition {
@@ -51,7 +56,13 @@ export class InputStep implements Step {
   }
 
   payload(): InputRecord {
-    return { ...this.#input, headers: this.#queue.headersOf(this.#input) }
+    const { offset, key, value, timestamp, headers } = this.#input
+    return { offset, key, value, timestamp, headers }
+  }
+
+  bytesOf(text: unknown): Buffer | undefined {
+    if (text === this.#keyText) return this.#input.key ?? undefined
+    return text === this.#valueText ? (this.#input.value ?? undefined) : undefined
   }
 
   run(): void {
@@ -60,6 +71,8 @@ export class InputStep implements Step {
       // Operators may mutate the value, so another source or attempt decodes its own.
       this.#decoded = undefined
       if (record instanceof SerdeFailure) throw record
+      if (node.keySerde === serdes.string) this.#keyText = record.key
+      if (node.valueSerde === serdes.string) this.#valueText = record.value
       forward(record)
     }
   }
@@ -70,7 +83,7 @@ interface QueueOptions {
   readonly partition: number
   readonly sources: readonly Source[]
   readonly journal: Journal
-  /** Reads the header that names the original input record. Set only for a repartition topic. */
+  /** Names the input record that caused a row. Set only for a repartition topic. */
   readonly origins: Origins | undefined
   readonly wake: () => void
   readonly limit: FutureLimit
@@ -81,7 +94,13 @@ interface QueueOptions {
 }
 
 /** In a channel, a record has the merge time of the task that wrote it. */
-type QueuedRecord = InputRecord & { readonly mergeTime?: number }
+type QueuedRecord = InputRecord & { readonly mergeTime?: number | undefined }
+
+/** Records that stay encoded until the first of them is needed. */
+export interface EncodedRecords<R> {
+  readonly length: number
+  decode(): readonly R[]
+}
 
 export interface BatchInfo {
   /** On the monotonic clock. */
@@ -97,10 +116,13 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   readonly sources: readonly Source[]
   readonly origins: Origins | undefined
   size = 0
+  first: R | undefined
   partitionTime = -1
   progress: FetchProgress | undefined
   readonly #options: QueueOptions
-  readonly #batches: (BatchInfo & { readonly records: readonly R[] })[] = []
+  readonly #batches: (BatchInfo & { readonly records: readonly R[] | EncodedRecords<R> })[] = []
+  /** The records of the first batch. */
+  #records: readonly R[] = []
   #index = 0
   readonly #gate: TimeGate
   #head: InputStep | undefined
@@ -112,8 +134,9 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
    * be from a clock, and treating it as one would make every later event time look early.
    */
   #firstWrittenAt: number | undefined
-  /** The offset of the last record that was taken. */
-  readonly #taken = { offset: 0n, isPutBack: false }
+  /** The last record that was taken. */
+  #taken: R | undefined
+  #isPutBack = false
 
   constructor(options: QueueOptions) {
     this.topic = options.topic
@@ -124,26 +147,25 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     this.#gate = new TimeGate(options.limit)
   }
 
-  get first(): R | undefined {
-    return this.#batches[0]?.records[this.#index]
-  }
-
   /** The fetch of the first record of a non-empty queue. */
   get batch(): BatchInfo {
     return this.#batches[0] as BatchInfo
   }
 
-  /** The offset of the first record that has not been taken. */
-  get nextOffset(): bigint | undefined {
-    if (this.#taken.isPutBack) return this.#taken.offset
-    return this.first?.offset ?? this.progress?.nextOffset
+  /** The first record that has not been taken. */
+  get next(): R | undefined {
+    return this.#isPutBack ? this.#taken : this.first
   }
 
-  add(records: readonly R[], progress: FetchProgress, batch: BatchInfo): void {
-    this.progress = progress
+  get nextOffset(): bigint | undefined {
+    return this.next?.offset ?? this.progress?.nextOffset
+  }
+
+  add(records: readonly R[] | EncodedRecords<R>, batch: BatchInfo): void {
     if (records.length === 0) return
     this.#batches.push({ fetchedAt: batch.fetchedAt, bytesBefore: batch.bytesBefore, records })
     this.size += records.length
+    if (this.#batches.length === 1) this.#beginBatch()
   }
 
   /** The first record of a non-empty queue, or undefined while its serde is waiting. */
@@ -159,7 +181,7 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   /** Removes the record that `peek` returned. */
   take(): InputStep {
     const head = this.#head as InputStep
-    this.#taken.offset = (this.first as R).offset
+    this.#taken = this.first
     this.partitionTime = Math.max(this.partitionTime, head.time)
     this.skip()
     return head
@@ -167,20 +189,18 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
 
   /** Excludes the last record that was taken from `nextOffset`. No other may be taken. */
   putBack(): void {
-    this.#taken.isPutBack = true
+    this.#isPutBack = true
   }
 
   /** Removes the first record. */
   skip(): void {
     this.#head = undefined
     this.size--
-    if (++this.#index < (this.#batches[0]?.records.length ?? 0)) return
-    this.#batches.shift()
-    this.#index = 0
-  }
-
-  headersOf({ headers }: InputRecord): InputRecord['headers'] {
-    return this.origins === undefined ? headers : withoutOrigin(headers)
+    if (++this.#index < this.#records.length) this.first = this.#records[this.#index]
+    else {
+      this.#batches.shift()
+      this.#beginBatch()
+    }
   }
 
   decodeInStep(node: SourceNode, input: InputRecord): Decoded {
@@ -189,6 +209,13 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     return this.#options.journal.retryAfter(
       decoded.catch((cause) => Promise.reject(failureOf(cause))),
     )
+  }
+
+  #beginBatch(): void {
+    const records = this.#batches[0]?.records ?? []
+    this.#records = 'decode' in records ? records.decode() : records
+    this.#index = 0
+    this.first = this.#records[0]
   }
 
   #stepOf(input: R, decoded: Decoded): InputStep {
@@ -237,7 +264,7 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
 
   #decode(node: SourceNode, input: InputRecord): Decoded | Promise<StreamRecord> {
     const { topic } = this
-    const headers = bindSchemaHeaders(this.headersOf(input), input)
+    const headers = bindSchemaHeaders(input.headers, input)
     try {
       const key = input.key && node.keySerde.deserialize(input.key, { topic, isKey: true, headers })
       // If the value's serde throws, nothing awaits the key.

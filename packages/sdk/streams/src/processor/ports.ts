@@ -44,6 +44,8 @@ export interface RecordCollector {
   send(record: OutputRecord): void
   /** Why the record's topic would reject it, if it would. */
   rejectionOf?(record: ProposedRecord): string | undefined
+  /** The size up to which a topic accepts records. Default: any. */
+  maxBytesOf?(topic: string): number
   /** Whether the sender should await `drain`. An unbounded collector has neither. */
   readonly isFull?: boolean
   drain?(): Promise<void>

@@ -2,22 +2,20 @@
  * Carries event time through a repartition topic. The topic interleaves tasks of different speeds,
  * so if its reader went by timestamps alone, the fastest task would make the others' records late.
  *
- * Each sink of each task therefore writes a channel of its own, whose stamps have two times. The
+ * Each sink of each task therefore writes a channel of its own, whose rows have two times. The
  * *time* is that of the writer's slowest input, and closes windows. The merge time is that of its
  * fastest input, and orders the record among other channels. At a commit, the writer also sends a
  * progress record to every partition. A reader that gets no data from this channel can thus still
  * advance.
  */
-import type { RecordHeader } from '@naru/records'
 import { closure } from '../topology/graph.ts'
 import type { TimePlan } from '../topology/time-plan.ts'
 import type { InputRecord, OutputRecord } from './ports.ts'
 
 const headerKey = 'naru.time'
 /**
- * The offset at which each field of the header ends. Trailing fields are omitted if they have their
- * defaults: `mergeTime` defaults to the record's timestamp, `position` to none, and `time` to
- * `mergeTime`.
+ * The offset at which each field of the header ends. A stored header may omit trailing fields:
+ * `mergeTime` defaults to the record's timestamp, `position` to none, and `time` to `mergeTime`.
  */
 const sizes = { channel: 4, mergeTime: 12, position: 20, time: 28 }
 const noPosition = -1n
@@ -35,20 +33,19 @@ export interface StampedRecord extends InputRecord {
   readonly position: bigint | undefined
 }
 
-function headerOf(channel: number, mergeTime: number, time: number, position = noPosition) {
-  const last = time !== mergeTime ? 'time' : position === noPosition ? 'mergeTime' : 'position'
-  const value = Buffer.allocUnsafe(sizes[last])
+function headerOf(channel: number, mergeTime: number, time: number, position: bigint) {
+  const value = Buffer.allocUnsafe(sizes.time)
   value.writeUInt32BE(channel)
   value.writeDoubleBE(mergeTime, sizes.channel)
-  if (last !== 'mergeTime') value.writeBigInt64BE(position, sizes.mergeTime)
-  if (last === 'time') value.writeDoubleBE(time, sizes.position)
+  value.writeBigInt64BE(position, sizes.mergeTime)
+  value.writeDoubleBE(time, sizes.position)
   return { key: headerKey, value }
 }
 
 const validSizes = new Set(Object.values(sizes))
 const noHeaders = Object.freeze([])
 
-/** Returns undefined for a record that was written without watermarks. */
+/** Returns undefined for a block, and for a row that was written without watermarks. */
 export function readStamp(record: InputRecord): StampedRecord | undefined {
   const { offset, key, value, timestamp, headers } = record
   let at = headers.length - 1
@@ -84,31 +81,28 @@ export interface SinkProgress {
 
 /** The upstream end of a channel. */
 export class ProgressWriter {
+  readonly channel: number
   readonly #topic: string
   readonly #partitionCount: number
-  readonly #channel: number
   readonly #progress: SinkProgress
-  /** Shared by the records whose time is their timestamp. */
-  readonly #headers: readonly RecordHeader[]
   #published = { time: -1, mergeTime: -1, position: 0n }
   #mustRepeat = true
 
   constructor(topic: string, partitionCount: number, channel: number, progress: SinkProgress) {
     this.#topic = topic
     this.#partitionCount = partitionCount
-    this.#channel = channel
+    this.channel = channel
     this.#progress = progress
-    const value = Buffer.alloc(sizes.channel)
-    value.writeUInt32BE(channel)
-    this.#headers = [{ key: headerKey, value }]
   }
 
-  /** The header to add to a record that is written now. */
-  stamp(timestamp: number): readonly RecordHeader[] {
-    const mergeTime = this.#progress.mergeTime(timestamp)
-    const time = this.#progress.time() ?? mergeTime
-    if (time === timestamp && mergeTime === timestamp) return this.#headers
-    return [headerOf(this.#channel, mergeTime, time)]
+  /** The merge time of a row that is written now. */
+  mergeTimeAt(timestamp: number): number {
+    return this.#progress.mergeTime(timestamp)
+  }
+
+  /** The time of such a row. Undefined if no watermark reaches the sink. */
+  get time(): number | undefined {
+    return this.#progress.time()
   }
 
   /** Makes the next `publish` write records even without progress. */
@@ -126,7 +120,7 @@ export class ProgressWriter {
     if (!this.#mustRepeat && !hasAdvanced) return []
     this.#published = { time, mergeTime, position }
     this.#mustRepeat = false
-    const headers = [headerOf(this.#channel, mergeTime, time, position)]
+    const headers = [headerOf(this.channel, mergeTime, time, position)]
     return Array.from({ length: this.#partitionCount }, (_, partition) => ({
       topic: this.#topic,
       partition,

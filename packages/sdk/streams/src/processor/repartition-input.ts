@@ -5,20 +5,24 @@
  * into a buffer per channel, and the earliest goes first. A channel that is far ahead stops
  * buffering, and the consumer later seeks back for it. Records are thus taken out of offset order.
  * The task commits the lowest offset of any channel, and stores each channel's lead in the
- * metadata.
+ * metadata: the records by which it is ahead, and the rows that it has taken of the next block.
  */
 import { max, min } from '@naru/base'
-import { Channel, type ChannelRecord } from './channel.ts'
+import { Channel, type ChannelRecord, type Place } from './channel.ts'
 import type { FutureLimit } from './future-limit.ts'
 import type { Idleness } from './idleness.ts'
 import { type Head, type Input, type InputState, maxBufferedRecords, mustWaitFor } from './input.ts'
 import type { InputQueue } from './input-queue.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
-import { readStamp } from './progress.ts'
+import { type Block, blockOf } from './row-block.ts'
+import { type SingleRecord, singleRecordOf } from './single-record.ts'
 import type { Step } from './step-runner.ts'
 
 /** The estimated heap cost of a buffered record, without its key and value. */
 const recordOverheadBytes = 256
+
+/** The fetched records of one channel. */
+type Share = (Block | SingleRecord)[]
 
 export interface RepartitionOptions {
   readonly topic: string
@@ -58,7 +62,7 @@ export class RepartitionInput implements Input {
   constructor(options: RepartitionOptions) {
     this.topic = options.topic
     this.#options = options
-    this.#plain = new Channel(-1, options.createQueue(), options.idleness)
+    this.#plain = new Channel(-1, options.createQueue(), options.idleness, options.limit)
     this.#channels.push(this.#plain)
     this.#addChannels(options.channelCount)
   }
@@ -78,18 +82,19 @@ export class RepartitionInput implements Input {
   /** How far each channel is beyond the committed offset. */
   get metadata(): string {
     const base = this.nextOffset ?? 0n
-    const leads = this.#channels.map((channel) => offsetOf(channel) - base)
-    if (leads.every((lead) => lead === 0n)) return ''
-    return ` channels=${leads.map((lead) => lead.toString(36)).join()}`
+    const leads = this.#channels.map(({ place: { offset, index } }) =>
+      [offset - base, ...(index === 0 ? [] : [index])].map((part) => part.toString(36)).join('.'),
+    )
+    return leads.every((lead) => lead === '0') ? '' : ` channels=${leads.join()}`
   }
 
   restore(offset: bigint, partitionTime: number, metadata: string): void {
-    const leads = channelLeadsOf(metadata)
-    this.#addChannels(leads.length - 1)
+    const places = channelPlacesOf(offset, metadata)
+    this.#addChannels(places.length - 1)
     for (const [index, channel] of this.#channels.entries()) {
       // A channel without a stored lead is new. Its records have gone to `#plain` so far, so it
       // continues at the offset of that channel.
-      channel.cursor = offset + (leads[index] ?? (leads[0] as bigint))
+      channel.restore(places[index] ?? (places[0] as Place))
       channel.queue.partitionTime = partitionTime
     }
     this.partitionTime = partitionTime
@@ -101,7 +106,7 @@ export class RepartitionInput implements Input {
     let from = this.#progress?.nextOffset
     if (from === undefined || start < from) {
       // This is the first fetch, or the consumer was reset because the log was truncated.
-      for (const channel of this.#channels) channel.cursor = start
+      for (const channel of this.#channels) channel.reset(start)
       from = start
     }
     this.#progress = progress
@@ -113,7 +118,7 @@ export class RepartitionInput implements Input {
     for (const [index, channel] of this.#channels.entries()) {
       const { cursor, queue } = channel
       if (cursor < from) continue
-      const all = shares[index] as ChannelRecord[]
+      const all = shares[index] as Share
       const share = cursor === from ? all : all.filter(({ offset }) => offset >= cursor)
       const spanBytes = queue.size === 0 ? 0 : batch.bytesBefore - queue.batch.bytesBefore
       if (share[0] !== undefined && spanBytes >= this.#options.windowBytes) {
@@ -237,37 +242,39 @@ export class RepartitionInput implements Input {
   }
 
   /** The records of each of `#channels`. */
-  #divide(records: readonly InputRecord[]): ChannelRecord[][] {
-    const shares = this.#channels.map((): ChannelRecord[] => [])
+  #divide(records: readonly InputRecord[]): Share[] {
+    const shares = this.#channels.map((): Share => [])
     for (const record of records) {
-      let stamped = readStamp(record)
-      // An older release, without `maxFutureMs`, may have stamped a time far in the future. That
-      // time is ignored, because it would make all further records late.
-      if (stamped !== undefined && this.#options.limit.isExceededBy(stamped.mergeTime))
-        stamped = { ...stamped, time: -1, mergeTime: -1 }
+      const read = blockOf(record) ?? singleRecordOf(record)
       this.#bytesRead +=
         recordOverheadBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
-      const share = stamped && shares[stamped.channel + 1]
-      if (share !== undefined) share.push(stamped as ChannelRecord)
-      else if (stamped?.position === undefined) shares[0]?.push(stamped ?? record)
+      const share = shares[read.channel + 1]
+      if (share !== undefined) share.push(read)
+      else if (!isProgress(read)) shares[0]?.push(read)
     }
     return shares
   }
 
   #addChannels(count: number): void {
-    const { createQueue, idleness } = this.#options
+    const { createQueue, idleness, limit } = this.#options
     while (this.#stamped.length < count) {
-      const channel = new Channel(this.#stamped.length, createQueue(), idleness)
+      const channel = new Channel(this.#stamped.length, createQueue(), idleness, limit)
       this.#stamped.push(channel)
       this.#channels.push(channel)
     }
   }
 }
 
-/** How far the unstamped records, and then each channel, are beyond the committed offset. */
-export function channelLeadsOf(metadata: string): bigint[] {
-  const field = / channels=([\da-z]+(?:,[\da-z]+)*)/.exec(metadata)?.[1] ?? '0'
-  return field.split(',').map((lead) => BigInt(Number.parseInt(lead, 36)))
+export const isProgress = (record: Block | SingleRecord) =>
+  'position' in record && record.position !== undefined
+
+/** Where the unstamped rows, and then each channel, continue after a commit of `offset`. */
+export function channelPlacesOf(offset: bigint, metadata: string): Place[] {
+  const field = / channels=([\da-z.,]+)/.exec(metadata)?.[1] ?? '0'
+  return field.split(',').map((text) => {
+    const [lead = 0, index = 0] = text.split('.').map((part) => Number.parseInt(part, 36))
+    return { offset: offset + BigInt(lead), index }
+  })
 }
 
 /** The offset below which all records of the channel have been taken. */

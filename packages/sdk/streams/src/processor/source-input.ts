@@ -76,7 +76,8 @@ export class SourceInput implements Input {
 
   add(records: readonly InputRecord[], progress: FetchProgress, now: number): void {
     if (records.length > 0) this.#clock?.checkWriters(now)
-    this.#queue.add(records, progress, { fetchedAt: now, bytesBefore: 0 })
+    this.#queue.progress = progress
+    this.#queue.add(records, { fetchedAt: now, bytesBefore: 0 })
   }
 
   fetchOffset(): bigint | undefined {

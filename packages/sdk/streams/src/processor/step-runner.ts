@@ -9,6 +9,7 @@ import {
 } from '../errors.ts'
 import type { Binary } from '../state/binary.ts'
 import type { Journal } from '../state/codec.ts'
+import type { OutputRow } from './block-writer.ts'
 import { deadLetterOf, fitted } from './dead-letter.ts'
 import type { InputRecord, OutputRecord, TaskMetrics, TaskOptions } from './ports.ts'
 import { StepTracing } from './step-tracing.ts'
@@ -18,6 +19,8 @@ const maxAttempts = 1000
 /** The results that operators may produce in one step. Each further one is a step of its own. */
 const maxFanOut = 1000
 const noHeaders = Object.freeze([])
+
+const isRow = (record: OutputRecord): record is OutputRow => 'writer' in record
 
 /** An atomic unit of work: an input record, a punctuation, or one result released from state. */
 export interface Step {
@@ -30,6 +33,8 @@ export interface Step {
   readonly payload?: (() => Omit<InputRecord, 'offset'>) | undefined
   /** Whether `payload` is a result that the step releases from state, rather than its input. */
   readonly isResult?: boolean | undefined
+  /** The bytes of the input record's key or value, if `serdes.string` has read `text` from them. */
+  bytesOf?(text: unknown): Buffer | undefined
   run(): void
 }
 
@@ -236,13 +241,19 @@ export class StepRunner implements Journal {
     const output = this.tracing.isEnabled
       ? staged.map((record) => this.tracing.propagate(step, record))
       : staged
+    const { collector } = this.#options
     for (const record of output) {
-      const reason = this.#options.collector.rejectionOf?.(record)
+      const reason = isRow(record)
+        ? record.writer.rejectionOf(record)
+        : collector.rejectionOf?.(record)
       if (reason === undefined) continue
       this.#fail(step, new RejectedWriteError(reason))
       return
     }
-    for (const record of output) this.#options.collector.send(record)
+    for (const record of output) {
+      if (isRow(record)) record.writer.add(record)
+      else collector.send(record)
+    }
     while (this.#deferred.length > 0) this.#agenda.push(this.#deferred.pop() as Iterator<Step>)
     this.tracing.complete()
     this.#reset()

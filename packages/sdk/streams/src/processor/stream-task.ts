@@ -215,7 +215,11 @@ export class StreamTask {
       if (steps > 0 && options.slicer?.shouldYield()) break
       if (this.#continueWork()) continue
       const step = this.#nextStep(now)
-      if (step === undefined) break
+      if (step === undefined) {
+        // Rows wait for a fuller block only while the task is busy.
+        this.#sendBlocks()
+        break
+      }
       runner.run(step)
     }
     this.#hasUncommittedWork ||= steps > 0
@@ -240,6 +244,7 @@ export class StreamTask {
     pendingWork.beginCommit(isOverdue)
     while (!this.#drain()) await this.#awaitProgress()
     pendingWork.endCommit()
+    this.#sendBlocks()
     this.#sendProgress()
     await this.#sendChangelogs()
     this.#assertFlushed()
@@ -300,6 +305,10 @@ export class StreamTask {
       if (stage.isFull) break
     }
     return false
+  }
+
+  #sendBlocks(): void {
+    for (const writer of this.#scope.blockWriters) writer.send()
   }
 
   #sendProgress(): void {

@@ -1,3 +1,4 @@
+import { BlockWriter } from './block-writer.ts'
 import { FutureLimit } from './future-limit.ts'
 import { LateRecords } from './late-records.ts'
 import type { OperatorTime } from './node-time.ts'
@@ -41,6 +42,7 @@ export class TaskScope {
   readonly updateBuffers: UpdateBuffer[] = []
   /** For each operator that sorts an unordered stream, the earliest timestamp that it holds. */
   readonly sortingTimes: (() => number)[] = []
+  readonly blockWriters: BlockWriter[] = []
   readonly pendingWork: PendingWork
   /** The highest timestamp of the records that have advanced time. */
   streamTime = -1
@@ -57,6 +59,15 @@ export class TaskScope {
     this.watermarks = new Watermarks(this.runner)
     this.futureLimit = new FutureLimit(options.clock, options.maxFutureMs)
     this.lateRecords = new LateRecords(options, this.runner)
+  }
+
+  /** Without watermarks, the sinks of a topic share a writer, so that their rows stay in order. */
+  blockWriterOf(topic: string, channel: number): BlockWriter {
+    const known = this.blockWriters.find((it) => it.topic === topic && it.channel === channel)
+    if (known !== undefined) return known
+    const writer = new BlockWriter(topic, channel, this.options)
+    this.blockWriters.push(writer)
+    return writer
   }
 
   /**

@@ -51,8 +51,8 @@ const availableBytes = 4000
 /** A space, an id of 8 characters, `=`, and up to 16 digits. */
 const watermarkBytes = 26
 /**
- * The room for the offset of one channel. A comma and 7 digits in base 36 allow for a lead of 78
- * billion records.
+ * The room for the offset of one channel. A comma, 4 digits in base 36, a period and 2 more allow
+ * for every channel to lead by 1.6 million blocks.
  */
 const channelBytes = 8
 const maxWatermarks = 150

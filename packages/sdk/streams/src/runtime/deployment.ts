@@ -21,7 +21,7 @@ import type { StreamsConfig } from './config.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { findInputChanges } from './input-changes.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
-import { updateOutputCounts } from './manifest.ts'
+import { lacksBlocks, updateOutputCounts } from './manifest.ts'
 import { beginMigration, finishMigration } from './migration.ts'
 import type { TopicLimits } from './topic-limits.ts'
 
@@ -51,6 +51,8 @@ export interface Deployment {
   readonly initialCounts: ReadonlyMap<string, number>
   /** How many partitions are written of each output of a sink with `keepsPartitions`. */
   readonly outputCounts: ReadonlyMap<string, number>
+  /** Whether the manifest still lets an earlier release read the repartition topics. */
+  readonly lacksBlocks: boolean
   /** Changes when the application is reset. */
   readonly incarnation: string
 }
@@ -121,7 +123,12 @@ export async function deploy(
   const { manifestId: incarnation } = internal
   const inputs = plan.inputTopics.map((name) => topics.get(name) as TopicView)
   const inputChanges = await findInputChanges(client, applicationId, incarnation, inputs)
-  const found = { ...inputChanges, outputCounts, incarnation }
+  const found = {
+    ...inputChanges,
+    outputCounts,
+    lacksBlocks: lacksBlocks(stored.manifest),
+    incarnation,
+  }
   return { plan, declaredPlan, gatheredOutputs, tasks, topics, limits, ...found }
 }
 

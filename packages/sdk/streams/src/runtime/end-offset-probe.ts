@@ -12,7 +12,7 @@ import type { EndOffsets } from '../processor/ports.ts'
 import type { StreamsConfig } from './config.ts'
 import type { Deployment } from './deployment.ts'
 import { ignoring } from './failures.ts'
-import { readManifest, repartitionContent } from './manifest.ts'
+import { isRepartitionContent, readManifest } from './manifest.ts'
 import { type ApplicationProbe, Upstream } from './upstream.ts'
 
 const retryDelayMs = 1000
@@ -31,7 +31,7 @@ export function applicationProbeOf(client: Client): ApplicationProbe {
     committed: (id) => client.admin.groups.offsets(id, { requireStable: false }),
     repartitionTopics: async (id) =>
       [...(await readManifest(client, id))].flatMap(([topic, { content }]) =>
-        content === repartitionContent ? topic : [],
+        isRepartitionContent(content) ? topic : [],
       ),
     async ends(topic) {
       // The cached metadata may lack new partitions, and with them a backlog.

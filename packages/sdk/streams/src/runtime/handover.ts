@@ -6,12 +6,14 @@
  */
 import type { Client, CommittedOffset, TopicPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import { readStamp } from '../processor/progress.ts'
-import { channelLeadsOf } from '../processor/repartition-input.ts'
+import type { Place } from '../processor/channel.ts'
+import { channelPlacesOf, isProgress } from '../processor/repartition-input.ts'
+import { blockOf } from '../processor/row-block.ts'
+import { singleRecordOf } from '../processor/single-record.ts'
 import { closure } from '../topology/graph.ts'
 import type { Topology } from '../topology/topology.ts'
 import { ignoring } from './failures.ts'
-import { readManifest, repartitionContent } from './manifest.ts'
+import { isRepartitionContent, readManifest } from './manifest.ts'
 
 /**
  * Removes all members of an application's group, and returns the offsets that they have committed.
@@ -52,7 +54,7 @@ export async function findUndrained(
   ignored: readonly string[] = [],
 ): Promise<TopicPartition | undefined> {
   for (const [topic, { content, exists }] of await readManifest(client, applicationId)) {
-    if (content !== repartitionContent || !exists) continue
+    if (!isRepartitionContent(content) || !exists) continue
     if (ignored.some((name) => topic === `${applicationId}-${name}`)) continue
     const ends = await client.offsets(topic, 'latest', undefined, 'read_uncommitted')
     for (const [partition, end] of ends) {
@@ -77,7 +79,7 @@ async function hasUnprocessed(
 ): Promise<boolean> {
   const { offset = 0n, metadata } = committed ?? {}
   if (offset >= end) return false
-  const leads = channelLeadsOf(metadata ?? '')
+  const places = channelPlacesOf(offset, metadata ?? '')
   await using consumer = client.partitionConsumer({
     // Tasks purge the records that they have processed.
     onGap() {},
@@ -86,9 +88,9 @@ async function hasUnprocessed(
   await consumer.assign([{ ...source, offset }])
   while (consumer.position(source) < end) {
     for (const record of (await consumer.poll()).flatMap(({ records }) => records)) {
-      const { channel = -1, position } = readStamp(record) ?? {}
-      const lead = leads[channel + 1] ?? (leads[0] as bigint)
-      if (position === undefined && record.offset >= offset + lead) return true
+      const read = blockOf(record) ?? singleRecordOf(record)
+      const place = places[read.channel + 1] ?? (places[0] as Place)
+      if (!isProgress(read) && record.offset >= place.offset) return true
     }
   }
   return false

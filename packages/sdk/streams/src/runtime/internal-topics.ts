@@ -10,6 +10,7 @@ import { type InternalTopic, noRetention, type TopologyPlan } from '../topology/
 import type { StreamsConfig } from './config.ts'
 import { ignoring } from './failures.ts'
 import {
+  isRepartitionContent,
   type Layout,
   layoutKey,
   type Manifest,
@@ -127,6 +128,7 @@ function checkContent(
 ): void {
   const entry = manifest.get(topic)
   if (!entry?.exists || entry.content === content) return
+  if (isRepartitionContent(entry.content) && isRepartitionContent(content)) return
   throw new TopologyError(
     `${topic} holds ${entry.content}, expected ${content}. To reprocess, ${resetHint(applicationId)}`,
   )

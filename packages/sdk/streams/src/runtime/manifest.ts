@@ -25,8 +25,15 @@ export const inheritanceKey = 'layout:inherited'
 /** The `content` of a topic that only such a release has used. It stays until a reset. */
 export const retiredContent = 'retired records'
 
-/** The `content` of a repartition topic. */
-export const repartitionContent = 'repartitioned records'
+/**
+ * The `content` of a repartition topic. Releases up to 10996fde5 expect `formerRepartitionContent`,
+ * and so refuse to start. They would drop each block as a record without a key.
+ */
+export const repartitionContent = 'repartitioned blocks of a later release'
+const formerRepartitionContent = 'repartitioned records'
+
+export const isRepartitionContent = (content: string) =>
+  content === repartitionContent || content === formerRepartitionContent
 
 export interface ManifestEntry {
   /** Describes what the topic holds. */
@@ -105,6 +112,24 @@ export function updateInputIds(
     ] as const
   return updateManifest(client, applicationId, inputs.map(entryOf))
 }
+
+/**
+ * Lists the repartition topics of an earlier release as having blocks. Only a member of the group
+ * may call it. An instance that the group rejects must not keep those of that release from running.
+ */
+export async function markBlocks(client: Client, applicationId: string): Promise<void> {
+  const former = [...(await readManifest(client, applicationId))].filter(
+    ([, { content }]) => content === formerRepartitionContent,
+  )
+  const entries = former.map(
+    ([topic, { exists: _, ...entry }]) =>
+      [topic, { ...entry, content: repartitionContent }] as const,
+  )
+  if (entries.length > 0) await updateManifest(client, applicationId, entries)
+}
+
+export const lacksBlocks = (manifest: Manifest) =>
+  manifest.values().some(({ content }) => content === formerRepartitionContent)
 
 export function updateOutputCounts(
   client: Client,

@@ -10,6 +10,7 @@ import { StaleAssignmentError } from './failures.ts'
 import { LocalState, type RestoreProgress } from './local-state.ts'
 import { checkOffsetsNotLost } from './lost-offsets.ts'
 import { Maintenance } from './maintenance.ts'
+import { markBlocks } from './manifest.ts'
 import { PositionMarks } from './position-marks.ts'
 import type { SessionProgress } from './recoveries.ts'
 import { type SilentSource, SilentSources } from './silent-sources.ts'
@@ -125,6 +126,7 @@ export class Session {
       onAssigned: (tasks, member) =>
         this.#interrupt(async () => {
           await checkNoReroutes(client, deployment)
+          if (deployment.lacksBlocks) await markBlocks(client, config.applicationId)
           this.#member = member
           await this.#commit()
           await this.tasks.assign(tasks)

@@ -99,7 +99,7 @@ export class StreamsGroup {
       await this.#membership.run()
     } catch (cause) {
       if (!hasKafkaError(cause, kafkaErrors.INCONSISTENT_GROUP_PROTOCOL)) throw cause
-      const message = `Group ${this.#config.applicationId} has members with other sources or stores, or that differ in their use of watermarks. Stop them first`
+      const message = `Group ${this.#config.applicationId} has members of another release, with other sources or stores, or that differ in their use of watermarks. Stop them first`
       throw new TopologyError(message, { cause })
     }
   }
@@ -137,7 +137,7 @@ export class StreamsGroup {
 
 /**
  * Makes the coordinator reject a member for which the task IDs would mean something else, or that
- * disagrees on which repartition topics carry watermarks.
+ * disagrees on the format of the repartition topics, or on which of them carry watermarks.
  */
 function protocolNameOf({ declaredPlan: plan }: Deployment): string {
   const shape = plan.subtopologies.map(({ sourceTopics, stores }) => [
@@ -147,5 +147,5 @@ function protocolNameOf({ declaredPlan: plan }: Deployment): string {
   const carriers = plan.subtopologies.flatMap(({ time, repartitionTopics }) =>
     time === undefined ? [] : repartitionTopics,
   )
-  return `v1-${hash('sha256', JSON.stringify([...shape, ...carriers.sort()])).slice(0, 16)}`
+  return `v2-${hash('sha256', JSON.stringify([...shape, ...carriers.sort()])).slice(0, 16)}`
 }

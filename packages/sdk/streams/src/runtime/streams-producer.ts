@@ -67,7 +67,8 @@ export class StreamsProducer implements RecordCollector {
       bufferMemory: this.#bufferMemory,
       transactionalId: this.isTransactional ? `${config.applicationId}-${processId}` : undefined,
       transactionTimeoutMs: config.transactionTimeoutMs,
-      tracing: (topic) => !changelogs.has(topic),
+      // The rows of a block have their own trace contexts.
+      tracing: (topic) => !changelogs.has(topic) && !plan.repartitionTopics.has(topic),
     })
   }
 
@@ -85,6 +86,10 @@ export class StreamsProducer implements RecordCollector {
     if (bytes <= this.#bufferMemory) return this.#limits.rejectionOf(record)
     // The producer would reject it too late for the error policy to apply to its input.
     return `A record for ${record.topic} must fit in producer.bufferMemory (${this.#bufferMemory}), got ${bytes} bytes`
+  }
+
+  maxBytesOf(topic: string): number {
+    return Math.min(this.#bufferMemory, this.#limits.maxBytesOf(topic))
   }
 
   send(record: OutputRecord): void {

@@ -79,6 +79,8 @@ export class TopicLimits {
   readonly #topics = new Map<string, Limits>()
   readonly #clock: Pick<Clock, 'now'>
   readonly #compression: CompressionType
+  /** The last reading of the clock. */
+  #now = 0
 
   constructor(clock: Pick<Clock, 'now'>, compression: CompressionType = 'none') {
     this.#clock = clock
@@ -87,6 +89,8 @@ export class TopicLimits {
 
   /** Reads the configs of `topics`. One that cannot be read keeps the limits that it has. */
   async load(client: Client, topics: Iterable<string>): Promise<void> {
+    // The clock may have been set back.
+    this.#now = this.#clock.now()
     const load = async (topic: string) => {
       const configs = await client.admin.describeTopicConfigs(topic).catch(() => undefined)
       if (configs === undefined) return
@@ -106,13 +110,20 @@ export class TopicLimits {
     )
   }
 
+  maxBytesOf(topic: string): number {
+    return this.#topics.get(topic)?.maxBytes ?? Infinity
+  }
+
   rejectionOf(record: ProposedRecord): string | undefined {
     const { topic, key, timestamp } = record
     const limits = this.#topics.get(topic)
     if (limits === undefined) return undefined
     const { maxBytes, beforeMaxMs, afterMaxMs, requiresKey } = limits
     if (key === null && requiresKey) return `A record for ${topic} must have a key: it is compacted`
-    const aheadMs = timestamp - this.#clock.now()
+    // An earlier reading of the clock can only overstate how far a timestamp is ahead.
+    if (timestamp - this.#now > afterMaxMs || beforeMaxMs < Number.MAX_SAFE_INTEGER)
+      this.#now = this.#clock.now()
+    const aheadMs = timestamp - this.#now
     if (aheadMs > afterMaxMs) {
       return `A timestamp for ${topic} must be at most ${afterMaxMs} ms ahead (message.timestamp.after.max.ms), got ${timestamp}`
     }

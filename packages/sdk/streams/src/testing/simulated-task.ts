@@ -12,6 +12,8 @@ import { type SimulatedTopics, Transaction } from './simulated-topics.ts'
 export interface SimulatedTaskOptions extends Omit<TaskOptions, 'collector' | 'committed'> {
   readonly topics: readonly string[]
   readonly cacheBytes: number
+  /** The size up to which topics accept records, which limits the blocks. */
+  readonly maxRecordBytes: number
   readonly sourceTimes: SourceTimes
   readonly probe: ApplicationProbe
   /** Opens a disk that outlives the task. Default: an empty one at each start. */
@@ -130,7 +132,10 @@ export class SimulatedTask {
       ...this.options,
       stores: this.stores,
       committed: this.#committed,
-      collector: { send: (record) => this.#topics.append(record, this.#transaction) },
+      collector: {
+        send: (record) => this.#topics.append(record, this.#transaction),
+        maxBytesOf: () => this.options.maxRecordBytes,
+      },
     })
     for (const topic of topics) {
       this.#fetch(topic, this.#committed.find((at) => at.topic === topic)?.offset ?? 0n, 0)

@@ -13,7 +13,8 @@ import type { Topology } from '../topology/topology.ts'
 
 type Input = readonly [key: string, value: string | null, timestamp?: number]
 
-interface HarnessOptions extends Partial<TaskOptions> {
+export interface HarnessOptions extends Partial<TaskOptions> {
+  readonly maxRecordBytes?: number
   readonly cacheBytes?: number
   /** Records from which the stores are restored. */
   readonly changelog?: readonly OutputRecord[]
@@ -62,7 +63,10 @@ export class TaskHarness {
       subtopology,
       partition: 3,
       stores: new Map(stores),
-      collector: { send: (record) => this.sent.push(record) },
+      collector: {
+        send: (record) => this.sent.push(record),
+        maxBytesOf: () => options.maxRecordBytes ?? Infinity,
+      },
       clock: { now: () => this.now, monotonic: () => this.now, setTimer: systemClock.setTimer },
       ...options,
     })

@@ -67,6 +67,8 @@ export interface ClusterState {
 
 /** The relative speeds of tasks. */
 const speeds = [1, 1, 4, 30]
+/** Limits that give a block one row, a few, or all that a task has. */
+const recordLimits = [0, 2000, Infinity]
 /** How often the event loop may turn without progress, while serdes or calls are pending. */
 const maxStalls = 1000
 /** How far the clock moves in a stall without a timer. */
@@ -352,7 +354,8 @@ export class TaskSimulator implements Disposable {
           const topics = subtopology.sourceTopics.filter((name) => partition < this.#countOf(name))
           const cacheBytes = random.pick([1 << 13, 1 << 20])
           const own = { subtopology, partition, topics, cacheBytes, probe, upstream, sourceTimes }
-          const task = new SimulatedTask(this.#topics, { ...shared, ...own })
+          const maxRecordBytes = recordLimits[(shared.seed + this.#tasks.length) % 3] as number
+          const task = new SimulatedTask(this.#topics, { ...shared, ...own, maxRecordBytes })
           task.load(offsets)
           this.#tasks.push(task)
         }
