@@ -27,8 +27,8 @@ const rows = fc.array(row, { minLength: 1, maxLength: 30 })
 
 const read = (record: OutputRecord) => blockOf({ ...record, offset: 7n })!
 
-it('a block returns its rows exactly, and is no larger than their sizes', () => {
-  fc.assert(
+it('a block returns its rows exactly, and is no larger than their sizes', async () => {
+  await fc.assert(
     fc.property(rows, fc.constantFrom(noChannel, 0, 489), (written, channel) => {
       const block = read(encodeBlock('t', 0, channel, written))
       const times = channel === noChannel ? { mergeTime: undefined, time: undefined } : {}
@@ -42,8 +42,8 @@ it('a block returns its rows exactly, and is no larger than their sizes', () => 
   )
 })
 
-it('a block with another number of rows than its header says is malformed', () => {
-  fc.assert(
+it('a block with another number of rows than its header says is malformed', async () => {
+  await fc.assert(
     fc.property(rows, fc.constantFrom(-1, 1), (written, change) => {
       const block = read(encodeBlock('t', 0, 0, written))
       expect(() => rowsOf({ ...block, length: block.length + change })).toThrow(DecodeError)
@@ -51,9 +51,9 @@ it('a block with another number of rows than its header says is malformed', () =
   )
 })
 
-it('a writer keeps the order of each partition, and exceeds the limit only with one row', () => {
+it('a writer keeps the order of each partition, and exceeds the limit only with one row', async () => {
   const placed = fc.array(fc.tuple(row, fc.nat(2)), { size: 'medium' })
-  fc.assert(
+  await fc.assert(
     fc.property(placed, fc.nat(10_000), (pairs, maxBytes) => {
       const sent: OutputRecord[] = []
       const collector = { send: (it: OutputRecord) => sent.push(it), maxBytesOf: () => maxBytes }
