@@ -21,7 +21,7 @@ export class BlockWriter {
   readonly topic: string
   readonly channel: number
   readonly #collector: RecordCollector
-  /** Undefined if the topic has one partition whatever a partitioner says, as in the test driver. */
+  /** Undefined in the test driver, whose topics have one partition and need no partitioner. */
   readonly #partitionCount: number | undefined
   readonly #limitBytes: number
   readonly #rows = new Map<number, Row[]>()
