@@ -66,8 +66,9 @@ export class Channel {
 
   /** The place below which all rows of the channel have been taken. */
   get place(): Place {
-    const offset = this.cursor
-    return this.queue.next ?? (this.#start?.offset === offset ? this.#start : { offset, index: 0 })
+    const start = this.#start?.offset === this.cursor ? this.#start : undefined
+    const { offset = this.cursor, index = 0 } = this.queue.next ?? start ?? {}
+    return { offset, index }
   }
 
   restore(start: Place): void {

@@ -244,6 +244,20 @@ describe('a repartition topic', () => {
     expect(pipeline.seen).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
   })
 
+  it('is read from the row of a block that has failed', async () => {
+    const pipeline = new Pipeline({ idleTimeoutMs: 0 })
+    await pipeline.write(0, 1, 2, 3)
+    await pipeline.write(1, 4)
+    const { downstream, log } = pipeline
+    downstream.rejectionOf = ({ value }) => (`${value}` === '2' ? 'rejected' : undefined)
+    downstream.task.addRecords(topic, log, { nextOffset: BigInt(log.length), isCaughtUp: true })
+    expect(() => downstream.task.process()).toThrow('rejected')
+    await pipeline.restart({}, await downstream.task.flush())
+    expect(pipeline.seen).toEqual([1])
+    await pipeline.read()
+    expect(pipeline.seen.slice(0, 3)).toEqual([1, 2, 3])
+  })
+
   it('is read once if watermarks are disabled in the middle of a merge', async () => {
     const pipeline = new Pipeline()
     await pipeline.write(0, 1, 4, 5)

@@ -94,7 +94,7 @@ interface QueueOptions {
 }
 
 /** In a channel, a record has the merge time of the task that wrote it. */
-type QueuedRecord = InputRecord & { readonly mergeTime?: number | undefined }
+type QueuedRecord = InputRecord & Partial<Pick<StoredRow, 'mergeTime' | 'index'>>
 
 /** Records that stay encoded until the first of them is needed. */
 export interface EncodedRecords<R> {
@@ -134,9 +134,8 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
    * be from a clock, and treating it as one would make every later event time look early.
    */
   #firstWrittenAt: number | undefined
-  /** The last record that was taken. */
-  #taken: R | undefined
-  #isPutBack = false
+  /** Where the last record was taken. The record itself would keep its whole fetch in memory. */
+  readonly #taken = { offset: 0n, index: 0, isPutBack: false }
 
   constructor(options: QueueOptions) {
     this.topic = options.topic
@@ -152,9 +151,9 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     return this.#batches[0] as BatchInfo
   }
 
-  /** The first record that has not been taken. */
-  get next(): R | undefined {
-    return this.#isPutBack ? this.#taken : this.first
+  /** Where the first record is that has not been taken. Only a row of a block has an index. */
+  get next(): Pick<QueuedRecord, 'offset' | 'index'> | undefined {
+    return this.#taken.isPutBack ? this.#taken : this.first
   }
 
   get nextOffset(): bigint | undefined {
@@ -181,7 +180,9 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   /** Removes the record that `peek` returned. */
   take(): InputStep {
     const head = this.#head as InputStep
-    this.#taken = this.first
+    const { offset, index = 0 } = this.first as R
+    this.#taken.offset = offset
+    this.#taken.index = index
     this.partitionTime = Math.max(this.partitionTime, head.time)
     this.skip()
     return head
@@ -189,7 +190,7 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
 
   /** Excludes the last record that was taken from `nextOffset`. No other may be taken. */
   putBack(): void {
-    this.#isPutBack = true
+    this.#taken.isPutBack = true
   }
 
   /** Removes the first record. */

@@ -3,7 +3,7 @@ import { KStream, type KTable } from '../dsl/fluent.ts'
 import { flow } from '../dsl/graph-builder.ts'
 import type { Consumed, Materialized } from '../dsl/options.ts'
 import { StreamsBuilder } from '../dsl/streams-builder.ts'
-import type { OutputRecord, TaskOptions } from '../processor/ports.ts'
+import type { OutputRecord, RecordCollector, TaskOptions } from '../processor/ports.ts'
 import { StreamTask } from '../processor/stream-task.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
@@ -48,6 +48,7 @@ export class TaskHarness {
   readonly task: StreamTask
   readonly sent: OutputRecord[] = []
   now = 0
+  rejectionOf: RecordCollector['rejectionOf']
   readonly #offsets = new Map<string, bigint>()
 
   constructor(topology: Topology, options: HarnessOptions = {}) {
@@ -65,6 +66,7 @@ export class TaskHarness {
       stores: new Map(stores),
       collector: {
         send: (record) => this.sent.push(record),
+        rejectionOf: (record) => this.rejectionOf?.(record),
         maxBytesOf: () => options.maxRecordBytes ?? Infinity,
       },
       clock: { now: () => this.now, monotonic: () => this.now, setTimer: systemClock.setTimer },
