@@ -48,6 +48,11 @@ async function send(topic: string, value: object, by: 'crc32' | 'murmur2', times
   )
 }
 
+async function importOldStreams(): Promise<typeof streams> {
+  const path = join(await sourcesOf(level15Commit), 'packages/sdk/streams/src/index.ts')
+  return import(pathToFileURL(path).href)
+}
+
 describe.runIf(hasGitHistory)('after an upgrade', () => {
   it.each([level15Commit, releasedCommit])(
     'the joins of %s keep their rows, also for the keys of another partitioner',
@@ -110,8 +115,7 @@ describe.runIf(hasGitHistory)('after an upgrade', () => {
   )
 
   it(`an application of ${level15Commit} keeps its closed windows, although its input has grown`, async () => {
-    const path = join(await sourcesOf(level15Commit), 'packages/sdk/streams/src/index.ts')
-    const old: typeof streams = await import(pathToFileURL(path).href)
+    const old = await importOldStreams()
     await client.admin.createTopic('clicks', { partitions: 2 })
     const results: string[] = []
     let lateCount = 0
@@ -149,6 +153,82 @@ describe.runIf(hasGitHistory)('after an upgrade', () => {
     await expectWindow(120_000, 2)
     await expectWindow(60_000, 2)
     expect(lateCount).toBeGreaterThanOrEqual(keys.length)
+  }, 300_000)
+
+  it(`the records that ${level15Commit} has left in a regrouped topic are processed once`, async () => {
+    const old = await importOldStreams()
+    await client.admin.createTopic('amounts', { partitions: 2 })
+    let isBroken = true
+    const create = ({ KafkaStreams, StreamsBuilder }: typeof streams) => {
+      const builder = new StreamsBuilder()
+      const append = (key: string, { n }: { n: number }, list: number[]) => {
+        if (isBroken && key === 'd' && n === 3) throw new Error('broken')
+        return [...list, n]
+      }
+      builder
+        .stream<string, { n: number }>('amounts')
+        .groupByKey()
+        .aggregate((): number[] => [], append, { store: 'lists' })
+      const stateDir = join(cluster.directory, 'lister')
+      const options = { applicationId: 'lister', bootstrap: cluster.bootstrap, stateDir, logger }
+      return resources.use(
+        new KafkaStreams(builder.build(), { ...options, processingGuarantee: 'exactly_once' }),
+      )
+    }
+    const expectLists = (instance: streams.KafkaStreams, list: number[]) =>
+      expect
+        .poll(() => Array.fromAsync(instance.store('lists').range(), ({ value }) => value), poll)
+        .toEqual(keys.map(() => list))
+
+    await send('amounts', { n: 1 }, 'murmur2')
+    const first = create(old)
+    await first.start()
+    await expectLists(first, [1])
+    await first.close()
+    await client.admin.createPartitions('amounts', 3)
+    for (const n of [2, 3, 4]) await send('amounts', { n }, 'murmur2')
+    const second = create(old).on('error', () => {})
+    await second.start()
+    await expect.poll(() => second.state, poll).toBe('failed')
+    await second.close().catch(() => {})
+
+    isBroken = false
+    await send('amounts', { n: 5 }, 'murmur2')
+    const third = create(streams)
+    await third.start()
+    await expectLists(third, [1, 2, 3, 4, 5])
+  }, 300_000)
+
+  it(`a join of ${level15Commit} keeps its aligned topic, with the records in it`, async () => {
+    const old = await importOldStreams()
+    await client.admin.createTopic('visits', { partitions: 2 })
+    let isBroken = true
+    const pairs = new Set<string>()
+    const create = ({ KafkaStreams, StreamsBuilder }: typeof streams) => {
+      const builder = new StreamsBuilder()
+      const visits = builder.stream<string, object>('visits')
+      const pair = (_left: object, _right: object, key: string) => {
+        if (isBroken) throw new Error('broken')
+        return pairs.add(key)
+      }
+      visits.join(visits.repartition(), pair, { name: 'self', window: { withinMs: 1000 } })
+      const stateDir = join(cluster.directory, 'aligner')
+      const options = { applicationId: 'aligner', bootstrap: cluster.bootstrap, stateDir, logger }
+      return resources.use(
+        new KafkaStreams(builder.build(), { ...options, processingGuarantee: 'exactly_once' }),
+      )
+    }
+    await send('visits', {}, 'murmur2')
+    const first = create(old).on('error', () => {})
+    await first.start()
+    await expect.poll(() => first.state, poll).toBe('failed')
+    await first.close().catch(() => {})
+
+    isBroken = false
+    await create(streams).start()
+    await expect.poll(() => [...pairs].sort(), poll).toEqual(keys)
+    expect(await client.admin.findTopic('aligner-self-left-aligned-repartition')).toBeDefined()
+    expect(await client.admin.findTopic('aligner-self-left-repartition')).toBeUndefined()
   }, 300_000)
 })
 

@@ -133,11 +133,15 @@ function phasesOf(seed: number, sources: readonly Source[], workload: Workload, 
   return { phases, counts: new Map(sources.map((it) => [it.name, countOf(it, 0)])) }
 }
 
-/** Runs the case of `seed` to its end on the recorder's release, and keeps a commit on the way. */
+/**
+ * Runs the case of `seed` to its end on the recorder's release, and keeps a commit on the way.
+ * @param isRegrouped Whether that commit must leave records in a regrouped topic of 3ba5e85d3.
+ */
 export async function recordGenerated(
   recorder: Recorder,
   batch: BatchEngine,
   seed: number,
+  isRegrouped = false,
 ): Promise<GeneratedRecording | Exclusion> {
   const { version, release } = recorder
   const { query, workload, expected } = await generateCase(batch, seed, (generated) => ({
@@ -148,6 +152,7 @@ export async function recordGenerated(
     ...(release === 'version-4' && { createdAt: 0 }),
   }))
   const sources = [...new Set(query.reads)]
+  if (isRegrouped && !sources.some(({ growth }) => growth)) return 'never in the middle'
   const { phases, counts } = phasesOf(seed, sources, workload, release)
   const registry = await openRegistry(version)
   const evolving = sources.filter(({ evolves }) => evolves)
@@ -177,8 +182,7 @@ export async function recordGenerated(
     const read = readCountOf(recorder, sources)
     if (recordedAt >= goal || read === 0 || read === total) return
     const state = recorder.snapshot()
-    // With a backlog in such a topic, the migration asks for the earlier release to finish it.
-    if (backlogOf(state, '-regrouped-repartition') > 0) return
+    if (isRegrouped && backlogOf(state, '-regrouped-repartition') === 0) return
     const rest = { schemas: [...schemas], now: simulator.now, phases: phases.slice(phase + 1) }
     const features = [...query.features]
     recording = { ...run, ...rest, ...layout, ...state, title, expected, features }

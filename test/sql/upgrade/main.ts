@@ -4,6 +4,8 @@
  * commit 3ba5e85d3 or a later one, and its installed dependencies.
  *
  * With `--record`, it writes the recordings of that release for `upgrade.test.ts` instead.
+ * With `--retired`, it takes only states of 3ba5e85d3 with records in a topic that later releases
+ * do not create.
  */
 import { parseArgs } from 'node:util'
 import { BatchEngine } from '../differential/batch-engine.ts'
@@ -19,6 +21,7 @@ const { values, positionals } = parseArgs({
     queries: { type: 'string' },
     seed: { type: 'string', default: '1' },
     record: { type: 'boolean', default: false },
+    retired: { type: 'boolean', default: false },
   },
 })
 const [count, firstSeed] = [
@@ -26,7 +29,9 @@ const [count, firstSeed] = [
   Number(values.seed),
 ]
 if (positionals.length !== 1 || ![count, firstSeed].every(Number.isSafeInteger)) {
-  console.error('usage: node test/sql/upgrade/main.ts CHECKOUT [--queries N] [--seed 1] [--record]')
+  console.error(
+    'usage: node test/sql/upgrade/main.ts CHECKOUT [--queries N] [--seed 1] [--record] [--retired]',
+  )
   process.exit(2)
 }
 const recorder = await Recorder.open(positionals[0]!)
@@ -38,7 +43,7 @@ async function* generate(): AsyncGenerator<GeneratedRecording> {
   using batch = await BatchEngine.open()
   let seed = firstSeed
   for (let found = 0; found < count; seed++) {
-    const recording = await recordGenerated(recorder, batch, seed)
+    const recording = await recordGenerated(recorder, batch, seed, values.retired)
     if (typeof recording === 'string') tally(recording)
     else {
       found++
@@ -48,7 +53,13 @@ async function* generate(): AsyncGenerator<GeneratedRecording> {
   console.log(`${release}, seeds ${firstSeed} to ${seed - 1}`)
 }
 
-if (values.record) {
+if (values.record && values.retired) {
+  const recordings = []
+  for (const title of Object.keys(applications).filter((it) => it.includes('aligned')))
+    recordings.push(await recordScenario(recorder, title))
+  writeRecordings(`${release}.aligned`, recordings)
+  writeRecordings(`${release}.regrouped`, await Array.fromAsync(generate()))
+} else if (values.record) {
   const recordings = []
   for (const [title, script] of Object.entries(scriptsOf(release)))
     recordings.push(await recordScenario(recorder, title, script))

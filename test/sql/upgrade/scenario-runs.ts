@@ -112,7 +112,8 @@ export async function recordScenario(
       const unread = state.offsets
         .filter(({ topic }) => 'ABTU'.includes(topic))
         .reduce((sum, at) => sum + Number(endOf(at.topic, at.partition) - at.offset), 0)
-      const hasBacklog = layout.repartitionTopics.length === 0 || backlogOf(state) > 3
+      const suffix = title.includes('aligned') ? '-aligned-repartition' : undefined
+      const hasBacklog = layout.repartitionTopics.length === 0 || backlogOf(state, suffix) > 3
       if (unread > 0 && unread < 16 && hasBacklog)
         recording = { ...scenario, ...layout, ...state, schemas: [...schemas], expected }
     }

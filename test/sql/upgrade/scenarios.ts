@@ -142,6 +142,11 @@ export const applications: Readonly<Record<string, (builder: StreamsBuilder) => 
       .toStream()
       .map(({ key, window }, count) => [key, `${window.start} ${count}`])
       .to('R'),
+  'Streams: a join that is aligned with its own input': (builder) => {
+    const rows = builder.stream<string, Row>('A')
+    const grouped = rows.selectKey((_key, row) => `${row.G}`).repartition({ name: 'groups' })
+    rows.join(grouped, pair, { window: { withinMs: 4000, graceMs: 1000 } }).to('R')
+  },
   'Streams: an outer join': (builder) =>
     byGroup(builder, 'A')
       .outerJoin(byGroup(builder, 'B'), pair, { window: { withinMs: 2000, graceMs: 1000 } })

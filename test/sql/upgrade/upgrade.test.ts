@@ -82,6 +82,27 @@ describe.each(['version-4', 'version-5', 'version-6'] as const)('the state of %s
   )
 })
 
+describe('the records that version-4 has left', () => {
+  it.each(readRecordings<GeneratedRecording>('version-4.regrouped'))(
+    "in a regrouped topic of generated query $seed continue to DuckDB's result",
+    async (recording) => {
+      const { problem } = await continueGenerated(recording, 'version-4')
+      expect(problem, recording.title).toBeUndefined()
+    },
+  )
+
+  it.each(readRecordings<ScenarioRecording>('version-4.aligned'))(
+    'in $title continue to the same result',
+    async (recording) => {
+      const run = await simulate(current, recording, { seed: 1 })
+      using simulator = run.simulator
+      simulator.load(recording, true)
+      simulator.produce(inputOf(recording.title).at(-1)!)
+      expect(await run.finish()).toEqual(recording.expected)
+    },
+  )
+})
+
 describe('after an upgrade from the baseline', () => {
   const recordings = readRecordings<ScenarioRecording>('baseline')
 

@@ -245,7 +245,7 @@ export class RepartitionInput implements Input {
   #divide(records: readonly InputRecord[]): Share[] {
     const shares = this.#channels.map((): Share => [])
     for (const record of records) {
-      const read = blockOf(record) ?? singleRecordOf(record)
+      const read = parse(record)
       this.#bytesRead +=
         recordOverheadBytes + (record.key?.length ?? 0) + (record.value?.length ?? 0)
       const share = shares[read.channel + 1]
@@ -265,11 +265,23 @@ export class RepartitionInput implements Input {
   }
 }
 
-export const isProgress = (record: Block | SingleRecord) =>
+const parse = (record: InputRecord) => blockOf(record) ?? singleRecordOf(record)
+
+const isProgress = (record: Block | SingleRecord) =>
   'position' in record && record.position !== undefined
 
+/** Those of a partition's records that have rows which a commit does not cover. */
+export function unprocessedOf(
+  records: readonly InputRecord[],
+  { offset = 0n, metadata }: { offset?: bigint; metadata?: string | null } = {},
+): Share {
+  const places = channelPlacesOf(offset, metadata ?? '')
+  const startOf = (channel: number) => (places[channel + 1] ?? (places[0] as Place)).offset
+  return records.map(parse).filter((it) => !isProgress(it) && it.offset >= startOf(it.channel))
+}
+
 /** Where the unstamped rows, and then each channel, continue after a commit of `offset`. */
-export function channelPlacesOf(offset: bigint, metadata: string): Place[] {
+function channelPlacesOf(offset: bigint, metadata: string): Place[] {
   const field = / channels=([\da-z.,]+)/.exec(metadata)?.[1] ?? '0'
   return field.split(',').map((text) => {
     const [lead = 0, index = 0] = text.split('.').map((part) => Number.parseInt(part, 36))

@@ -3,6 +3,7 @@ import { type Head, type Input, type InputState, maxBufferedRecords } from './in
 import type { InputQueue } from './input-queue.ts'
 import { PartitionClock } from './partition-clock.ts'
 import type { FetchProgress, InputRecord, TaskOptions } from './ports.ts'
+import { encodeReplay, type Replay, replayIn, wasProcessed } from './replay.ts'
 import type { Step } from './step-runner.ts'
 
 /**
@@ -19,6 +20,7 @@ export class SourceInput implements Input {
   readonly #clock: PartitionClock | undefined
   readonly #upstream: TaskOptions['upstream']
   readonly #failovers: TaskOptions['failovers']
+  #replay: Replay | undefined
 
   constructor(queue: InputQueue, idleness: Idleness, options: TaskOptions) {
     const { topic, partition } = queue
@@ -36,7 +38,9 @@ export class SourceInput implements Input {
   }
 
   get metadata(): string {
-    return this.#failovers?.fieldAt(this.#queue, this.position) ?? ''
+    const replay =
+      this.#replay && this.position < this.#replay.end ? encodeReplay(this.#replay) : ''
+    return (this.#failovers?.fieldAt(this.#queue, this.position) ?? '') + replay
   }
 
   get partitionTime(): number {
@@ -68,7 +72,8 @@ export class SourceInput implements Input {
     return this.nextOffset ?? 0n
   }
 
-  restore(offset: bigint, partitionTime: number): void {
+  restore(offset: bigint, partitionTime: number, metadata: string): void {
+    this.#replay = replayIn(metadata)
     this.#queue.progress = { nextOffset: offset, isCaughtUp: false }
     this.#queue.partitionTime = partitionTime
     this.advance()
@@ -76,6 +81,12 @@ export class SourceInput implements Input {
 
   add(records: readonly InputRecord[], progress: FetchProgress, now: number): void {
     if (records.length > 0) this.#clock?.checkWriters(now)
+    // The log has been truncated or created again, so its offsets now mean other records.
+    if (
+      this.#replay &&
+      (records[0]?.offset ?? progress.nextOffset) < (this.#queue.progress?.nextOffset ?? 0n)
+    )
+      this.#replay = undefined
     this.#queue.progress = progress
     this.#queue.add(records, { fetchedAt: now, bytesBefore: 0 })
   }
@@ -121,6 +132,7 @@ export class SourceInput implements Input {
 
   take(): Step {
     const { fetchedAt } = this.#queue.batch
+    const record = this.#queue.first as InputRecord
     const step = this.#queue.take()
     // Only a record that advances time restarts the idle timeout. Otherwise, a partition that has
     // only unreadable or future records would block the other inputs forever.
@@ -128,7 +140,8 @@ export class SourceInput implements Input {
       this.#idleDetector.reset()
       this.#clock?.onTimedRecord(fetchedAt)
     }
-    return step
+    if (this.#replay === undefined || !wasProcessed(this.#replay, record)) return step
+    return { position: step.position, timestamp: step.timestamp, time: step.time, run() {} }
   }
 
   putBack(): void {

@@ -153,6 +153,10 @@ export function mergedTimesOf(metadata: readonly string[]): string {
   )
 }
 
+/** The times of `metadata`, for an offset at which the partition had only reached `time`. */
+export const withPartitionTime = (metadata: string, time: number) =>
+  [version, time, ...mergedTimesOf([metadata]).split(' ').slice(2)].join(' ')
+
 function parseTime(text: string | undefined): number {
   return Number.isSafeInteger(Number(text)) ? Number(text) : -1
 }

@@ -18,10 +18,11 @@ import { isGatheredTopic } from '../topology/reroutes.ts'
 import type { AssignableTask } from './assignor.ts'
 import { rerouted, rerouteTopicsOf } from './choose-reroutes.ts'
 import type { StreamsConfig } from './config.ts'
+import { withAlignedTopics } from './earlier-layout.ts'
 import { ignoring, StaleAssignmentError } from './failures.ts'
 import { findInputChanges } from './input-changes.ts'
 import { ensureInternalTopics } from './internal-topics.ts'
-import { lacksBlocks, updateOutputCounts } from './manifest.ts'
+import { type Layout, lacksBlocks, readLayout, updateOutputCounts } from './manifest.ts'
 import { beginMigration, finishMigration } from './migration.ts'
 import type { TopicLimits } from './topic-limits.ts'
 
@@ -70,8 +71,12 @@ export async function deploy(
   const { applicationId } = config
   const countOf = (topic: string) => topics.get(topic)?.partitions.length ?? 0
   const counts = new Map(declaredPlan.inputTopics.map((name) => [name, countOf(name)]))
-  const routed = await withReroutes(client, declaredPlan, scatteredSinks)
-  const stored = await beginMigration(client, inputClient, routed, counts, applicationId)
+  const listed = await readLayout(client, applicationId)
+  const routed = withAlignedTopics(
+    await withReroutes(client, declaredPlan, scatteredSinks),
+    (topic) => listed.manifest.get(topic)?.exists === true,
+  )
+  const stored = await beginMigration(client, inputClient, routed, counts, applicationId, listed)
   const plan = withInheritance(routed, stored.inheritance ?? {}, counts)
   const sideOutputs = (['deadLetterTopic', 'lateRecordTopic'] as const).flatMap((option) => {
     const topic = config[option]
@@ -85,11 +90,7 @@ export async function deploy(
   const create = config.producer?.allowAutoTopicCreation ?? true
   const requireOutput = (name: string) =>
     requireTopic('Output', name, client.topic(name, { create }))
-  const outputCounts = new Map<string, number>()
-  for (const name of keptOutputsOf(plan)) {
-    const { length } = (await requireOutput(name)).partitions
-    outputCounts.set(name, Math.min(length, stored.outputCounts.get(name) ?? length))
-  }
+  const outputCounts = await keptCountsOf(plan, stored, requireOutput)
   const orderedOutputs = orderedOutputsOf(plan)
   const gatheredOutputs: TopicView[] = []
   for (const [topic, name] of orderedOutputs) {
@@ -111,7 +112,7 @@ export async function deploy(
     stored,
     config,
   )
-  if (stored.isEarlier) await finishMigration(client, plan, stored.inheritance, applicationId)
+  if (stored.isEarlier) await finishMigration(client, plan, stored, applicationId)
   const unlisted = [...outputCounts].filter(([name, it]) => it !== stored.outputCounts.get(name))
   if (unlisted.length > 0) await updateOutputCounts(client, applicationId, unlisted)
   for (const view of internal.views) topics.set(view.name, view)
@@ -151,11 +152,20 @@ function tasksOf(
   )
 }
 
-function keptOutputsOf({ subtopologies }: TopologyPlan): string[] {
+/** The partition counts with which the sinks that have `keepsPartitions` write. */
+async function keptCountsOf(
+  { subtopologies }: TopologyPlan,
+  { outputCounts }: Layout,
+  describe: (topic: string) => Promise<TopicView>,
+): Promise<Map<string, number>> {
+  const counts = new Map<string, number>()
   const sinks = subtopologies.flatMap(({ nodes }) => nodes).filter((node) => node.kind === 'sink')
-  return sinks.flatMap(({ topic, keepsPartitions, isRepartition }) =>
-    keepsPartitions && !isRepartition && typeof topic === 'string' ? topic : [],
-  )
+  for (const { topic, keepsPartitions, isRepartition } of sinks) {
+    if (!keepsPartitions || isRepartition || typeof topic !== 'string') continue
+    const { length } = (await describe(topic)).partitions
+    counts.set(topic, Math.min(length, outputCounts.get(topic) ?? length))
+  }
+  return counts
 }
 
 async function withReroutes(

@@ -54,7 +54,9 @@ describe('the inherited partitioner', () => {
     expect(chooseInheritance(planOf(), state, new Map())).toMatchObject({
       [topic]: { partitioner: 'murmur2', inputPartitions: 3, partitions: 3 },
     })
-    expect(retiredTopicsOf(planOf(), state)).toEqual([regrouped])
+    expect(retiredTopicsOf(planOf(), (name) => state.counts.has(name))).toEqual(
+      new Map([['in', regrouped]]),
+    )
   })
 })
 

@@ -39,11 +39,25 @@ function feedersOf(plan: TopologyPlan, topic: string, isAdded: (topic: string) =
 const regroupedTopicOf = (plan: TopologyPlan, input: string) =>
   `${readerOf(plan, input).applicationId}-${input}-regrouped-repartition`
 
-/** The topics that the earlier release may have had in place of `topic`. */
-const predecessorsOf = (plan: TopologyPlan, topic: string, feeders: readonly string[]) => [
-  topic.replace(/-repartition$/, '-aligned-repartition'),
-  ...feeders.map((input) => regroupedTopicOf(plan, input)),
-]
+/**
+ * Where the earlier release has repartitioned one side of a join only to align it with the other,
+ * the plan keeps that topic, which has the same records as the one that it would add.
+ */
+export function withAlignedTopics(
+  plan: TopologyPlan,
+  exists: (topic: string) => boolean,
+): TopologyPlan {
+  const names = [...plan.repartitionTopics.keys()].flatMap((topic) => {
+    const aligned = topic.replace(/-repartition$/, '-aligned-repartition')
+    const isKept = !exists(topic) && exists(aligned) && !plan.repartitionTopics.has(aligned)
+    return isKept ? [[topic, aligned] as const] : []
+  })
+  return names.length === 0 ? plan : plan.rename(new Map(names))
+}
+
+/** The topics that the earlier release may have read in place of `feeders`. */
+const predecessorsOf = (plan: TopologyPlan, feeders: readonly string[]) =>
+  feeders.map((input) => regroupedTopicOf(plan, input))
 
 const lacks =
   (plan: TopologyPlan, { counts }: EarlierState) =>
@@ -59,11 +73,18 @@ export const sampledTopicsOf = (plan: TopologyPlan, state: EarlierState) =>
     addedTopicsOf(plan, state).flatMap((topic) => feedersOf(plan, topic, lacks(plan, state))),
   ).intersection(new Set(plan.inputTopics))
 
-/** The existing topics that the added ones replace. They must have no unprocessed records. */
-export const retiredTopicsOf = (plan: TopologyPlan, state: EarlierState) =>
-  addedTopicsOf(plan, state)
-    .flatMap((topic) => predecessorsOf(plan, topic, feedersOf(plan, topic, lacks(plan, state))))
-    .filter((topic) => state.counts.has(topic) && !plan.repartitionTopics.has(topic))
+/**
+ * By input, the regrouped topic that the plan does without. It cannot if the input reaches the store
+ * of a processor directly, so such an application stops.
+ */
+export function retiredTopicsOf(
+  plan: TopologyPlan,
+  exists: (topic: string) => boolean,
+): Map<string, string> {
+  const direct = plan.subtopologies.flatMap(({ directInputs }) => [...directInputs.values()].flat())
+  const pairs = plan.inputTopics.map((input) => [input, regroupedTopicOf(plan, input)] as const)
+  return new Map(pairs.filter(([input, topic]) => exists(topic) && !direct.includes(input)))
+}
 
 /** @param samples Some processed records of each of `sampledTopicsOf`. */
 export function chooseInheritance(
@@ -82,7 +103,7 @@ export function chooseInheritance(
     const feeders = group.filter(isAdded).flatMap((it) => feedersOf(plan, it, isAdded))
     const internal = [
       ...group.filter((it) => plan.repartitionTopics.has(it)),
-      ...predecessorsOf(plan, topic, feeders),
+      ...predecessorsOf(plan, feeders),
     ]
     const own = offsets.filter((at) => feeders.includes(at.topic))
     const inputPartitions = Math.min(
@@ -145,7 +166,7 @@ export function firstOffsetsOf(
   return Object.entries(inheritance).flatMap(([topic, { partitions }]) => {
     if (!plan.repartitionTopics.has(topic) || offsets.some((at) => at.topic === topic)) return []
     const feeders = feedersOf(plan, topic, (name) => Object.hasOwn(inheritance, name))
-    const former = [...feeders, ...predecessorsOf(plan, topic, feeders)]
+    const former = [...feeders, ...predecessorsOf(plan, feeders)]
     return Array.from({ length: partitions }, (_, partition) => {
       const own = offsets.filter((at) => at.partition === partition && former.includes(at.topic))
       const metadata = mergedTimesOf(own.map((at) => at.metadata))

@@ -6,10 +6,7 @@
  */
 import type { Client, CommittedOffset, TopicPartition } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
-import type { Place } from '../processor/channel.ts'
-import { channelPlacesOf, isProgress } from '../processor/repartition-input.ts'
-import { blockOf } from '../processor/row-block.ts'
-import { singleRecordOf } from '../processor/single-record.ts'
+import { unprocessedOf } from '../processor/repartition-input.ts'
 import { closure } from '../topology/graph.ts'
 import type { Topology } from '../topology/topology.ts'
 import { ignoring } from './failures.ts'
@@ -56,42 +53,36 @@ export async function findUndrained(
   for (const [topic, { content, exists }] of await readManifest(client, applicationId)) {
     if (!isRepartitionContent(content) || !exists) continue
     if (ignored.some((name) => topic === `${applicationId}-${name}`)) continue
-    const ends = await client.offsets(topic, 'latest', undefined, 'read_uncommitted')
-    for (const [partition, end] of ends) {
-      const committed = offsets.find((it) => it.topic === topic && it.partition === partition)
-      if (await hasUnprocessed(client, { topic, partition }, committed, end))
-        return { topic, partition }
-    }
+    for await (const { partition } of readUnprocessed(client, topic, offsets))
+      return { topic, partition }
   }
   return undefined
 }
 
 /**
- * Reads the partition from the committed offset on. A positive lag proves nothing, because paused
- * tasks still write transaction markers and progress records, and because records beyond the offset
- * may have been processed already (see the leads in processor/repartition-input.ts).
+ * Reads a repartition topic from the committed offsets on. A positive lag proves nothing, because
+ * paused tasks still write transaction markers and progress records, and because records beyond an
+ * offset may have been processed already (see the leads in processor/repartition-input.ts).
  */
-async function hasUnprocessed(
+export async function* readUnprocessed(
   client: Client,
-  source: TopicPartition,
-  committed: CommittedOffset | undefined,
-  end: bigint,
-): Promise<boolean> {
-  const { offset = 0n, metadata } = committed ?? {}
-  if (offset >= end) return false
-  const places = channelPlacesOf(offset, metadata ?? '')
-  await using consumer = client.partitionConsumer({
-    // Tasks purge the records that they have processed.
-    onGap() {},
-    tracing: false,
-  })
-  await consumer.assign([{ ...source, offset }])
-  while (consumer.position(source) < end) {
-    for (const record of (await consumer.poll()).flatMap(({ records }) => records)) {
-      const read = blockOf(record) ?? singleRecordOf(record)
-      const place = places[read.channel + 1] ?? (places[0] as Place)
-      if (!isProgress(read) && record.offset >= place.offset) return true
+  topic: string,
+  offsets: readonly CommittedOffset[],
+) {
+  const ends = await client.offsets(topic, 'latest', undefined, 'read_uncommitted')
+  for (const [partition, end] of ends) {
+    const committed = offsets.find((it) => it.topic === topic && it.partition === partition)
+    const start = { topic, partition, offset: committed?.offset ?? 0n }
+    if (start.offset >= end) continue
+    await using consumer = client.partitionConsumer({
+      // Tasks purge the records that they have processed.
+      onGap() {},
+      tracing: false,
+    })
+    await consumer.assign([start])
+    while (consumer.position(start) < end) {
+      const records = (await consumer.poll()).flatMap((batch) => batch.records)
+      for (const record of unprocessedOf(records, committed)) yield { partition, record }
     }
   }
-  return false
 }

@@ -3,6 +3,7 @@
  * `orders-v2-totals-changelog` may belong to `orders` or to `orders-v2`.
  */
 import type { Client, TopicView } from '@naru/client'
+import type { TaskOffset } from '../processor/ports.ts'
 import type { Inheritance } from '../topology/inherited-placement.ts'
 
 export const manifestTopicOf = (applicationId: string) => `${applicationId}-streams-manifest`
@@ -43,6 +44,8 @@ export interface ManifestEntry {
   /** For a changelog, the partition counts of the input topics that reach its store directly. */
   readonly inputCounts?: Readonly<Record<string, number | undefined>>
   readonly inheritance?: Inheritance
+  /** The input offsets with which that application continues (rewinds.ts). */
+  readonly rewinds?: readonly (Omit<TaskOffset, 'offset'> & { readonly offset: string })[]
   /**
    * Set once the topic exists. The IDs are void in a manifest topic with another ID, as after a
    * migration to another cluster.
@@ -62,6 +65,7 @@ export interface Layout {
   /** Whether only releases without `layoutKey` have run the application. */
   readonly isEarlier: boolean
   readonly inheritance: Inheritance | undefined
+  readonly rewinds: readonly TaskOffset[]
   /** The partition counts of the outputs of sinks with `keepsPartitions`, by name. */
   readonly outputCounts: ReadonlyMap<string, number>
 }
@@ -78,14 +82,22 @@ export async function readLayout(client: Client, applicationId: string): Promise
       .map(([topic, value]) => [topic, { ...JSON.parse(value), exists: existing.has(topic) }]),
   )
   const isMarked = values.has(layoutKey)
-  const { inheritance }: Partial<ManifestEntry> = JSON.parse(values.get(inheritanceKey) ?? '{}')
+  const inherited: Partial<ManifestEntry> = JSON.parse(values.get(inheritanceKey) ?? '{}')
+  const rewinds = (inherited.rewinds ?? []).map((at) => ({ ...at, offset: BigInt(at.offset) }))
   const outputCounts = new Map<string, number>(
     values
       .entries()
       .filter(([key]) => key.startsWith(outputPrefix))
       .map(([key, value]) => [key.slice(outputPrefix.length), JSON.parse(value).partitions]),
   )
-  return { manifest, isMarked, isEarlier: values.size > 0 && !isMarked, inheritance, outputCounts }
+  return {
+    manifest,
+    isMarked,
+    isEarlier: values.size > 0 && !isMarked,
+    inheritance: inherited.inheritance,
+    rewinds,
+    outputCounts,
+  }
 }
 
 /** The IDs of the input topics, by name, as the application has last seen them in this cluster. */

@@ -4,11 +4,11 @@
  * in between leaves the rest to the next, and several can start at once.
  */
 import { copyBytes } from '@naru/base'
-import type { Client } from '@naru/client'
+import type { Client, CommittedOffset } from '@naru/client'
 import { kafkaErrors } from '@naru/model'
 import { TopologyError } from '../errors.ts'
 import type { TaskOffset } from '../processor/ports.ts'
-import type { Inheritance } from '../topology/inherited-placement.ts'
+import type { SingleRecord } from '../processor/single-record.ts'
 import type { TopologyPlan } from '../topology/plan.ts'
 import {
   chooseInheritance,
@@ -18,7 +18,7 @@ import {
   sampledTopicsOf,
 } from './earlier-layout.ts'
 import { ignoring } from './failures.ts'
-import { findUndrained } from './handover.ts'
+import { readUnprocessed } from './handover.ts'
 import {
   inheritanceKey,
   type Layout,
@@ -27,11 +27,12 @@ import {
   retiredContent,
   updateManifest,
 } from './manifest.ts'
+import { Rewinds, withRewinds } from './rewinds.ts'
 
 const sampleLimits = { fetchMaxBytes: 1 << 20, fetchMaxWaitMs: 50 }
 
 /**
- * Reads the manifest, after adding the inheritance if an earlier release has written it.
+ * Returns `layout`, after adding the inheritance if an earlier release has written it.
  * @param inputCounts The partition counts of the input topics.
  * @throws TopologyError if that release is still running, or has left records that would be lost.
  */
@@ -41,22 +42,29 @@ export async function beginMigration(
   plan: TopologyPlan,
   inputCounts: ReadonlyMap<string, number>,
   applicationId: string,
+  layout: Layout,
 ): Promise<Layout> {
-  const layout = await readLayout(client, applicationId)
   const { manifest } = layout
-  const isComplete = plan.repartitionTopics.keys().every((topic) => manifest.get(topic)?.exists)
+  const exists = (topic: string) => manifest.get(topic)?.exists === true
+  const retired = retiredTopicsOf(plan, exists)
+  const isComplete = plan.repartitionTopics.keys().every(exists) && retired.size === 0
   if (!layout.isEarlier || layout.inheritance !== undefined || isComplete) return layout
   const group = await client.admin.groups
     .describe(applicationId)
     .catch(ignoring(kafkaErrors.GROUP_ID_NOT_FOUND))
   const counts = new Map(inputCounts)
-  for (const [topic, { exists }] of manifest)
-    if (exists) counts.set(topic, (await client.admin.describeTopic(topic)).partitions.length)
+  for (const topic of manifest.keys().filter(exists))
+    counts.set(topic, (await client.admin.describeTopic(topic)).partitions.length)
   const committed = await client.admin.groups.offsets(applicationId, { requireStable: true })
   const state = { counts, offsets: withMetadata(committed) }
   const samples = new Map<string, PlacedKey[]>()
   for (const topic of sampledTopicsOf(plan, state))
     samples.set(topic, await sample(inputClient, topic, state.offsets))
+  const inheritance = chooseInheritance(plan, state, samples)
+  const found = new Map<string, TaskOffset[] | undefined>()
+  if (!group?.members.length)
+    for (const [input, topic] of retired)
+      found.set(topic, await findRewinds(client, input, topic, committed))
 
   // If another instance has been faster, some of that is no longer what the earlier release left.
   const latest = await readLayout(client, applicationId)
@@ -65,40 +73,57 @@ export async function beginMigration(
     throw new TopologyError(
       `Group ${applicationId} has members of an earlier release, which keeps its state in other tasks. Stop them first`,
     )
-  const retired = retiredTopicsOf(plan, state)
-  const kept = [...manifest.keys()]
-    .filter((topic) => !retired.includes(topic))
-    .map((topic) => topic.slice(`${applicationId}-`.length))
-  const undrained = await findUndrained(client, applicationId, committed, kept)
-  if (undrained !== undefined)
+  const rewinds = [...found].flatMap(([topic, offsets]) => {
+    if (offsets !== undefined) return offsets.map((at) => ({ ...at, offset: `${at.offset}` }))
     throw new TopologyError(
-      `An earlier release has left unprocessed records in ${undrained.topic}, which this one does not read. Pause the producers, and run that release until it has no lag`,
+      `An earlier release has left unprocessed records in ${topic}, which cannot be read from the input again. Pause the producers, and run that release until it has no lag`,
     )
+  })
   await updateManifest(client, applicationId, [
-    ...retired.map((topic) => [topic, { content: retiredContent }] as const),
-    [inheritanceKey, { content: 'layout', inheritance: chooseInheritance(plan, state, samples) }],
+    ...retired.values().map((topic) => [topic, { content: retiredContent }] as const),
+    [inheritanceKey, { content: 'layout', inheritance, rewinds }],
   ])
   return readLayout(client, applicationId)
+}
+
+/** Undefined if the input no longer has the records that are left in the `regrouped` topic. */
+async function findRewinds(
+  client: Client,
+  input: string,
+  regrouped: string,
+  committed: readonly CommittedOffset[],
+) {
+  const { partitions } = await client.admin.describeTopic(regrouped)
+  const rewinds = new Rewinds(input, partitions.length)
+  for await (const { partition, record } of readUnprocessed(client, regrouped, committed))
+    rewinds.add(partition, record as SingleRecord)
+  const offsets = rewinds.offsets(withMetadata(committed))
+  const starts = await client.offsets(input, 'earliest')
+  return offsets?.every((at) => at.offset >= (starts.get(at.partition) ?? 0n)) ? offsets : undefined
 }
 
 /** Call it once the internal topics exist, and before the instance joins its group. */
 export async function finishMigration(
   client: Client,
   plan: TopologyPlan,
-  inheritance: Inheritance | undefined,
+  { inheritance, rewinds }: Layout,
   applicationId: string,
 ): Promise<void> {
   const { groups } = client.admin
-  const missing = async () =>
-    inheritance === undefined
-      ? []
-      : firstOffsetsOf(plan, inheritance, withMetadata(await groups.offsets(applicationId)))
-  const offsets = (await missing()).map((offset) => ({ ...offset, leaderEpoch: -1 }))
+  const isFinished = async () => (await readLayout(client, applicationId)).isMarked
+  const committed = withRewinds(withMetadata(await groups.offsets(applicationId)), rewinds)
+  const offsets = [...rewinds, ...firstOffsetsOf(plan, inheritance ?? {}, committed)]
+  // No instance joins the group before the mark, so until then these offsets can be repeated.
+  if (await isFinished()) return
   try {
-    if (offsets.length > 0) await groups.commit(applicationId, offsets)
+    if (offsets.length > 0)
+      await groups.commit(
+        applicationId,
+        offsets.map((offset) => ({ ...offset, leaderEpoch: -1 })),
+      )
   } catch (error) {
-    // The coordinator refuses once another instance has joined, which has committed them before.
-    if ((await missing()).length > 0) throw error
+    // The coordinator refuses once another instance has joined.
+    if (!(await isFinished())) throw error
   }
   await updateManifest(client, applicationId, [[layoutKey, { content: 'layout' }]])
 }

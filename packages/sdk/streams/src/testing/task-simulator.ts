@@ -13,7 +13,7 @@ import type {
 } from '../processor/ports.ts'
 import { SourceTimes } from '../processor/source-times.ts'
 import { rerouted } from '../runtime/choose-reroutes.ts'
-import { chooseInheritance, type EarlierState, firstOffsetsOf } from '../runtime/earlier-layout.ts'
+import { withAlignedTopics } from '../runtime/earlier-layout.ts'
 import type { ApplicationProbe } from '../runtime/upstream.ts'
 import { MemoryByteStore } from '../state/byte-store.ts'
 import { StateCache } from '../state/state-cache.ts'
@@ -23,6 +23,7 @@ import { type Inheritance, withInheritance } from '../topology/inherited-placeme
 import { orderedOutputsOf, resolvePartitions, type TopologyPlan } from '../topology/plan.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
 import type { Topology } from '../topology/topology.ts'
+import { simulateMigration } from './simulated-migration.ts'
 import { SimulatedTask, type SimulatedTaskOptions } from './simulated-task.ts'
 import { type PartitionContents, SimulatedTopics, type StoredRecord } from './simulated-topics.ts'
 
@@ -84,15 +85,6 @@ function latestOf(offsets: readonly TaskOffset[]): TaskOffset[] {
 
 const applicationIdOf = (plan: TopologyPlan) => plan.subtopologies[0]?.applicationId as string
 
-function simulatedInheritance(plan: TopologyPlan, state: EarlierState, topics: SimulatedTopics) {
-  const isProcessed = (topic: string, { partition, offset }: StoredRecord) =>
-    state.offsets.some(
-      (at) => at.topic === topic && at.partition === partition && at.offset > offset,
-    )
-  const sampleOf = (topic: string) => topics.read(topic).filter((it) => isProcessed(topic, it))
-  return chooseInheritance(plan, state, new Map(plan.inputTopics.map((it) => [it, sampleOf(it)])))
-}
-
 /**
  * Runs every task of a topology under exactly-once, on topics in memory and in virtual time. The
  * seed decides the speed of each task, and when it fetches, commits, is killed and restores, and
@@ -108,7 +100,7 @@ export class TaskSimulator implements Disposable {
   /** The topics whose partition count is not that of the option. */
   readonly #counts = new Map<string, number>()
   /** What `load` has found, by application ID. */
-  readonly #loaded = new Map<string, { inheritance: Inheritance; offsets: TaskOffset[] }>()
+  readonly #loaded = new Map<string, { inheritance: Inheritance; offsets: readonly TaskOffset[] }>()
   #tasks: SimulatedTask[] = []
   /** The tasks of earlier deployments, for their metrics. */
   readonly #retired: SimulatedTask[] = []
@@ -272,13 +264,13 @@ export class TaskSimulator implements Disposable {
       this.#topics.load(log)
       counts.set(log.topic, Math.max(counts.get(log.topic) ?? 0, log.partition + 1))
     }
+    this.#plans = this.#plans.map((plan) => withAlignedTopics(plan, (topic) => counts.has(topic)))
     for (const plan of this.#plans) {
       const id = applicationIdOf(plan)
       for (const topic of plan.inputTopics) counts.set(topic, this.#countOf(topic))
       const state = { counts, offsets: offsets.filter((at) => at.applicationId === id) }
-      const inheritance = isEarlier ? simulatedInheritance(plan, state, this.#topics) : {}
-      const first = firstOffsetsOf(plan, inheritance, state.offsets)
-      this.#loaded.set(id, { inheritance, offsets: [...state.offsets, ...first] })
+      const unchanged = { inheritance: {}, offsets: state.offsets }
+      this.#loaded.set(id, isEarlier ? simulateMigration(plan, state, this.#topics) : unchanged)
     }
     this.#deploy()
   }

@@ -76,6 +76,8 @@ export interface TopologyPlan {
   readonly copartitionGroups: readonly (readonly string[])[]
   /** This plan with a repartition topic before each of the named sinks. */
   reroute(sinks: ReadonlySet<string>): TopologyPlan
+  /** This plan with other names in the cluster for some repartition topics. */
+  rename(names: ReadonlyMap<string, string>): TopologyPlan
 }
 
 export interface InternalTopic {
@@ -156,10 +158,16 @@ function withRetention(store: StoreDefinition, nodes: readonly TopologyNode[], t
   return { ...store, retentionMs }
 }
 
-export function planOf(graph: Graph, applicationId: string, watermarks: boolean): TopologyPlan {
+export function planOf(
+  graph: Graph,
+  applicationId: string,
+  watermarks: boolean,
+  names: ReadonlyMap<string, string> = new Map(),
+): TopologyPlan {
   checkName('applicationId', applicationId)
   const internal = (name: string) => checkName('An internal topic name', `${applicationId}-${name}`)
-  const qualify = (topic: string) => (graph.repartitionTopics.has(topic) ? internal(topic) : topic)
+  const qualify = (topic: string) =>
+    graph.repartitionTopics.has(topic) ? (names.get(internal(topic)) ?? internal(topic)) : topic
   const planNode = (node: TopologyNode): TopologyNode => {
     if (node.kind === 'source') return { ...node, topics: node.topics.map(qualify) }
     if (node.kind === 'processor' || typeof node.topic !== 'string') return node
@@ -228,7 +236,8 @@ export function planOf(graph: Graph, applicationId: string, watermarks: boolean)
     inputTopics,
     repartitionTopics,
     copartitionGroups: copartitionGroupsOf(graph).map((group) => group.map(qualify)),
-    reroute: (sinks) => planOf(withReroutes(graph, sinks), applicationId, watermarks),
+    reroute: (sinks) => planOf(withReroutes(graph, sinks), applicationId, watermarks, names),
+    rename: (others) => planOf(graph, applicationId, watermarks, others),
   }
 }
 
