@@ -74,8 +74,8 @@ export const sampledTopicsOf = (plan: TopologyPlan, state: EarlierState) =>
   ).intersection(new Set(plan.inputTopics))
 
 /**
- * By input, the regrouped topic that the plan does without. It cannot if the input reaches the store
- * of a processor directly, so such an application stops.
+ * By input, the regrouped topic that the plan does without. It cannot if the input reaches the
+ * store of a processor directly, so such an application stops.
  */
 export function retiredTopicsOf(
   plan: TopologyPlan,
