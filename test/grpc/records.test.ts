@@ -594,6 +594,11 @@ it('a fetch is not blocked by a pending produce', async () => {
   } finally {
     await follower?.resume()
   }
+  // While the client takes that broker for fenced, it abandons its requests to it.
+  await eventually('the follower is in sync again', async () => {
+    const [partition] = await client.admin.partitions.list(['slowly']).catch(() => [])
+    return partition?.isr.length === 3 || undefined
+  })
 })
 
 it('a produce is not blocked by a stalled partition', async () => {
