@@ -203,7 +203,7 @@ it('--shard selects the simulations, the core and the files of that shard', () =
     expect(files.slice(0, -1)).toEqual([simulation, ...coreFiles])
     return files.slice(-1)
   })
-  expect(listed.sort()).toEqual(shardedFiles)
+  expect(listed.sort()).toEqual(shardedFiles.toSorted())
 })
 
 it.each([
