@@ -20,6 +20,8 @@ export class GroupTopics {
   /** The version of the latest change that has left `#recentChanges`. */
   #forgottenVersion = 0
   #version = 0
+  /** The ids of all topics, if they have been needed since the last change. */
+  #ids: ReadonlySet<TopicId> | undefined
 
   /** `getTopics` returns the current topics by name. */
   constructor(getTopics: () => ReadonlyMap<string, GroupTopic>) {
@@ -39,6 +41,11 @@ export class GroupTopics {
     return this.#getTopics().get(name)
   }
 
+  has(topicId: TopicId): boolean {
+    this.#ids ??= new Set(Array.from(this.#getTopics().values(), (topic) => topic.topicId))
+    return this.#ids.has(topicId)
+  }
+
   /** Includes internal topics, which patterns match as in Kafka. */
   names(): Iterable<string> {
     return this.#getTopics().keys()
@@ -47,6 +54,7 @@ export class GroupTopics {
   /** Called when topics are created or expanded. */
   onTopicsChanged(names: Iterable<string>): void {
     this.#version++
+    this.#ids = undefined
     for (const name of names) this.#recordChange(name)
   }
 

@@ -285,6 +285,19 @@ describe('topics', () => {
     expect(member.epoch).toBe(5)
   })
 
+  it.each([
+    ['a deleted topic', 0, '4 orders:0,1'],
+    ['a topic that exists', 1, '2'],
+  ])('grow while a member has not confirmed the revocation of %s', (_, count, response) => {
+    const harness = createHarness({ orders: 1, others: 1 })
+    const member = new Consumer(harness, 'a', { topicNames: ['orders', 'others'] })
+    expect(member.heartbeat()).toBe('2 orders:0 others:0')
+    harness.setTopic('others', count)
+    expect(member.heartbeat({ topicNames: ['orders'] })).toBe('2 orders:0')
+    harness.setTopic('orders', 2)
+    expect(member.heartbeat()).toBe(response)
+  })
+
   it('can be subscribed to with an RE2 regex that matches the full name', () => {
     const harness = createHarness({
       'eu.orders': 1,

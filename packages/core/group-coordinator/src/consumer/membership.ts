@@ -57,7 +57,7 @@ export function advanceMember(
   const { memberId, subscription } = member
   const matches = isResubscribed ? group.subscriptions.matchesOf(member) : undefined
   const subscribedIds = matches && subscribedTopicIds(member, matches, topics)
-  const value = reconcile(group, member, { owned, topics: subscribedIds })
+  const value = reconcile(group, member, { owned, topics: subscribedIds, cluster: topics })
   if (value === member.assignment) return
   const { groupId } = group
   group.append({ type: 'consumerMemberAssignment', groupId, memberId, value }, context)

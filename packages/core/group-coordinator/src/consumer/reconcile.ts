@@ -20,6 +20,7 @@ import { assert } from '@naru/base'
 import type { TopicId } from '@naru/model'
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { ConsumerMember, MemberAssignment } from './consumer-member.ts'
+import type { GroupTopics } from './group-topics.ts'
 import {
   countPartitions,
   difference,
@@ -38,6 +39,7 @@ export interface ReconcileInput {
    * target.
    */
   readonly topics: ReadonlySet<TopicId> | undefined
+  readonly cluster: Pick<GroupTopics, 'has'>
 }
 
 /** The next assignment of the member. The same object if nothing changes. */
@@ -60,14 +62,19 @@ export function reconcile(
 function nextAssignment(
   group: ConsumerGroup,
   member: ConsumerMember,
-  { owned, topics }: ReconcileInput,
+  { owned, topics, cluster }: ReconcileInput,
 ): MemberAssignment {
   const { assignment } = member
   const { state, memberEpoch, assigned, revoking } = assignment
   if (state === 'stable' && memberEpoch === group.targetEpoch && topics === undefined) {
     return assignment
   }
-  if (state === 'unrevoked' && ownsAny(owned, revoking)) return assignment
+  if (state === 'unrevoked') {
+    // librdkafka reports its partitions only when they change, so it never confirms the revocation
+    // of a topic that was deleted before it could look up the name. No other member can get those.
+    const isAwaited = owned !== null || revoking.keys().some((id) => cluster.has(id))
+    if (isAwaited && ownsAny(owned, revoking)) return assignment
+  }
   const target =
     topics === undefined ? member.target : filter(member.target, (id) => topics.has(id))
   const toRevoke = difference(assigned, target)
