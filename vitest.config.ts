@@ -47,7 +47,7 @@ function componentProject(name: string, { setup = [] }: Component) {
   if (usesBundle) setups.push('support/bundle/setup.ts')
   // These keep two cores busy, and fail if the cluster is slow to recover. Beside two other files,
   // a broker gets a tenth of a core and misses those deadlines.
-  const needsMachine = name === 'endurance' || (isExtended && name === 'faults')
+  const needsMachine = ['endurance', 'routine'].includes(name) || (isExtended && name === 'faults')
   const nodeOptions = `${process.env['NODE_OPTIONS'] ?? ''} --require=${JSON.stringify(bundleHook)}`
   return project({
     name,

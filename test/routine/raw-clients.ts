@@ -7,12 +7,12 @@ import type { SeededRandom } from '@naru/fakes'
 import { zeroTopicId } from '@naru/model'
 import { type Api, apis } from '@naru/protocol'
 import { encodeBatch } from '@naru/records'
-import type { ClusterBroker } from '../../support/cluster-broker.ts'
-import { type CallStatus, GrpcStub } from '../../support/grpc-stub.ts'
-import { metadata, record } from '../../support/requests.ts'
-import { sampleRequest } from '../../support/sample-requests.ts'
-import { WireClient } from '../../support/wire-client.ts'
-import { errorsIn } from '../failover/prober.ts'
+import { errorsIn } from '../compatibility/failover/prober.ts'
+import type { ClusterBroker } from '../support/cluster-broker.ts'
+import { type CallStatus, GrpcStub } from '../support/grpc-stub.ts'
+import { metadata, record } from '../support/requests.ts'
+import { sampleRequest } from '../support/sample-requests.ts'
+import { WireClient } from '../support/wire-client.ts'
 import { passingTopics } from './operations.ts'
 
 const pauseMs = 40
@@ -67,6 +67,8 @@ export const probedApis: readonly ProbedApi[] = [
 export class RawClients implements AsyncDisposable {
   /** By API, the names of the errors, and NONE if a response had none. */
   readonly observed = new Map<ProbedApi | 'grpc', Set<string>>()
+  /** Its gRPC API may be unavailable, as its Kafka API may close a connection. */
+  restarting: ClusterBroker | undefined
   /** The latest id of each topic. It outlasts the topic, as it does in the cache of a client. */
   readonly #topicIds = new Map<string, string>()
   readonly #random: SeededRandom
@@ -75,10 +77,10 @@ export class RawClients implements AsyncDisposable {
 
   constructor(brokers: readonly ClusterBroker[], random: SeededRandom) {
     this.#random = random
-    this.#loops = brokers.flatMap(({ bootstrap, grpcPort }) => [
-      this.#repeat(bootstrap, (client) => this.#refresh(client)),
-      ...probes.map((probe) => this.#repeat(bootstrap, (client) => this.#send(client, probe))),
-      ...grpcProbes.map((probe) => this.#repeatCall(`127.0.0.1:${grpcPort}`, probe)),
+    this.#loops = brokers.flatMap((broker) => [
+      this.#repeat(broker, (client) => this.#refresh(client)),
+      ...probes.map((probe) => this.#repeat(broker, (client) => this.#send(client, probe))),
+      ...grpcProbes.map((probe) => this.#repeatCall(broker, probe)),
     ])
   }
 
@@ -87,8 +89,8 @@ export class RawClients implements AsyncDisposable {
     await Promise.all(this.#loops)
   }
 
-  async #repeat(address: string, send: (client: WireClient) => Promise<void>): Promise<void> {
-    await using client = new WireClient(address, { requestTimeoutMs: 60_000 })
+  async #repeat(broker: ClusterBroker, send: (client: WireClient) => Promise<void>): Promise<void> {
+    await using client = new WireClient(broker.bootstrap, { requestTimeoutMs: 60_000 })
     while (!this.#isStopped) {
       await send(client).catch((error: NodeJS.ErrnoException) => {
         if (error.syscall !== 'connect') throw error
@@ -97,8 +99,8 @@ export class RawClients implements AsyncDisposable {
     }
   }
 
-  async #repeatCall(address: string, probe: (typeof grpcProbes)[number]): Promise<void> {
-    using stub = new GrpcStub(address, probe.service)
+  async #repeatCall(broker: ClusterBroker, probe: (typeof grpcProbes)[number]): Promise<void> {
+    using stub = new GrpcStub(`127.0.0.1:${broker.grpcPort}`, probe.service)
     while (!this.#isStopped) {
       const topic = this.#random.pick(passingTopics)
       const request = { topic, partition: this.#random.below(partitionCount), ...probe.values }
@@ -106,8 +108,9 @@ export class RawClients implements AsyncDisposable {
         () => 'NONE',
         (status: CallStatus) => status.reason,
       )
+      const isRestarting = reason === 'BROKER_NOT_AVAILABLE' && broker === this.restarting
       // A status without a reason comes from the gRPC library, as for a stopped broker.
-      if (reason !== '') this.#add('grpc', reason)
+      if (reason !== '' && !isRestarting) this.#add('grpc', reason)
       await sleep(pauseMs)
     }
   }

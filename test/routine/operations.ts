@@ -1,7 +1,7 @@
 /** An operator's routine work on topics, chosen at random. */
 import { type Admin, NaruError } from '@naru/client'
 import type { SeededRandom } from '@naru/fakes'
-import { isExtended } from '../../support/run-length.ts'
+import { isExtended } from '../support/run-length.ts'
 
 /** Has three replicas and is never deleted, so its clients must lose nothing. */
 export const lastingTopic = 'routine-lasting'

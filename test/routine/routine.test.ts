@@ -9,16 +9,16 @@ import { type Client, connect, NaruError } from '@naru/client'
 import { SeededRandom } from '@naru/fakes'
 import { fetchClusterState, healthChecks, healthSummary, overallStatus } from '@naru/monitoring'
 import { failoverErrors } from '@naru/protocol'
-import { expect, it, onTestFailed, vi } from 'vitest'
-import { ClientProcess } from '../../faults/clients/client-process.ts'
-import { eventually } from '../../support/eventually.ts'
-import { smallInternalTopics } from '../../support/internal-topics.ts'
-import { enableHttp } from '../../support/probes.ts'
-import { hasPythonClients, python } from '../../support/python-clients.ts'
-import { prepareCluster } from '../../support/reported-cluster.ts'
-import { roundCount, seed } from '../../support/run-length.ts'
-import { valuesOf } from '../../support/scraped-cluster.ts'
-import type { TestCluster } from '../../support/test-cluster.ts'
+import { expect, it, onTestFailed } from 'vitest'
+import { ClientProcess } from '../faults/clients/client-process.ts'
+import { eventually } from '../support/eventually.ts'
+import { smallInternalTopics } from '../support/internal-topics.ts'
+import { enableHttp } from '../support/probes.ts'
+import { hasPythonClients, python } from '../support/python-clients.ts'
+import { prepareCluster } from '../support/reported-cluster.ts'
+import { roundCount, seed } from '../support/run-length.ts'
+import { valuesOf } from '../support/scraped-cluster.ts'
+import type { TestCluster } from '../support/test-cluster.ts'
 import { lastingTopic, passingTopics, TopicOperations } from './operations.ts'
 import { probedApis, RawClients } from './raw-clients.ts'
 
@@ -26,8 +26,6 @@ const rounds = roundCount({ short: 2, extended: 20 })
 const operationsPerRound = { running: 25, stopped: 8 }
 const maxPauseMs = 120
 const timeoutMs = 120_000
-// Beside two other files on slow cores, a round takes two minutes.
-vi.setConfig({ testTimeout: 1_800_000 })
 
 const settings = {
   ...smallInternalTopics,
@@ -166,11 +164,13 @@ it.runIf(await hasPythonClients())(`routine work is no failure (seed ${seed})`, 
     await whileReplicated(client, operate(operationsPerRound.running))
     const broker = random.pick(cluster.brokers)
     operations.history.push(`stop broker ${broker.id}`)
+    rawClients.restarting = broker
     expect(await broker.stop()).toBe(0)
     await operate(operationsPerRound.stopped, broker.id)
     operations.history.push(`start broker ${broker.id}`)
     await broker.start()
     await untilHealthy(cluster, client)
+    rawClients.restarting = undefined
   }
 
   const sent = new Set(printed.sent)
