@@ -40,6 +40,11 @@ export const command = clientCommand('streams', view, benchFormats)
   .option('--records <n>', 'records after the warm-up', integer('--records', 1, 1e8), 4_000_000)
   .option('--keys <n>', 'distinct keys', integer('--keys', 1, 1e8), 10_000)
   .option('--size <bytes>', 'record value size', integer('--size', 1, 1 << 16), 100)
+  .addOption(
+    new Option('--partitioner <client>', 'place the keys as this client does')
+      .choices(['java', 'librdkafka'])
+      .default('java'),
+  )
   .option('--node-flags <flags>', 'flags for Node, such as heap limits')
   .option('--java-flags <flags>', 'flags for the JVM')
   .option('--exactly-once', 'use transactions')

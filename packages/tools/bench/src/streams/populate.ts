@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib'
 import type { Client } from '@naru/client'
 
 export interface InputShape {
@@ -6,6 +7,8 @@ export interface InputShape {
   readonly keys: number
   /** The bytes of a value. */
   readonly size: number
+  /** Default: `java`. */
+  readonly partitioner?: string
 }
 
 const recordsPerSend = 5000
@@ -16,11 +19,14 @@ const keyStride = 7_368_787
 export async function populate(
   client: Client,
   topic: string,
-  { records, keys, size }: InputShape,
+  { records, keys, size, partitioner }: InputShape,
   startMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  await using producer = client.producer()
+  await using producer = client.producer({
+    partitioner: ({ keyBytes, partitionCount }) =>
+      partitioner === 'librdkafka' ? crc32(keyBytes as Buffer) % partitionCount : undefined,
+  })
   const randomText = () =>
     Buffer.from(crypto.getRandomValues(new Uint8Array(size))).toString('base64')
   const values = Array.from({ length: 1000 }, (_, index) =>
