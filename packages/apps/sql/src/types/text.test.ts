@@ -1,5 +1,17 @@
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { parseDate, parseTimestamp } from './text.ts'
+import { formatDecimal, parseDate, parseTimestamp } from './text.ts'
+import { Decimal } from './value.ts'
+
+test('a decimal is written with exactly the digits of its scale', async () => {
+  const digits = fc.oneof(fc.bigInt(-20n, 20n), fc.bigInt(-(10n ** 30n), 10n ** 30n))
+  await fc.assert(
+    fc.property(digits, fc.integer({ min: -30, max: 8 }), fc.nat(30), (n, exponent, scale) => {
+      const value = new Decimal(`${n}e${exponent}`)
+      expect(formatDecimal(value, scale)).toBe(value.toFixed(scale))
+    }),
+  )
+})
 
 test('consecutive timestamps of one day parse their date once', () => {
   using parse = vi.spyOn(Date, 'parse')

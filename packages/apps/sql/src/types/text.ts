@@ -41,9 +41,12 @@ export function formatValue(value: SqlValue, type: SqlType, semantics?: Semantic
   }
 }
 
-/** Without an argument, `toFixed` skips the rounding, which an integer does not need. */
-export const formatDecimal = (value: Decimal, scale: number) =>
-  scale === 0 && value.isInteger() ? value.toFixed() : value.toFixed(scale)
+export function formatDecimal(value: Decimal, scale: number): string {
+  const places = value.decimalPlaces()
+  if (places > scale) return value.toFixed(scale)
+  // Without an argument, `toFixed` skips the rounding, which takes most of its time.
+  return value.toFixed() + (places === 0 && scale > 0 ? '.' : '') + '0'.repeat(scale - places)
+}
 
 /** Java's `Double.toString`: `1.0`, `1.0E7`. */
 export function formatDouble(value: number): string {
