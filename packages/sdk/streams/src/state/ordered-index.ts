@@ -82,7 +82,6 @@ export class OrderedIndex {
     this.#nextPageNumber = nextPageNumber
   }
 
-  /** `key` must be absent. */
   add(key: Binary): void {
     const root = this.#cache.load(this.#rootId, Page)
     this.#add(root, key)
@@ -119,6 +118,7 @@ export class OrderedIndex {
   #add(page: Page, key: Binary): void {
     const at = page.rank(key)
     if (page.isLeaf) {
+      if (at > 0 && page.keys[at - 1] === key) return
       page.insertKey(at, key)
       this.#cache.markDirty(page)
       return

@@ -135,6 +135,18 @@ export class WriteBehindCache {
     this.budget.dirtyBytes += this.#charge(item)
   }
 
+  /** Forgets the dirty items that nothing will read, so that they never reach the disk. */
+  discard(isObsolete: (item: CacheItem) => boolean): void {
+    this.#last.item = undefined
+    this.#dirty = this.#dirty.filter((item) => {
+      if (!isObsolete(item)) return true
+      this.#items.delete(item.id)
+      this.budget.usedBytes -= item.chargedBytes
+      this.budget.dirtyBytes -= item.chargedBytes
+      return false
+    })
+  }
+
   /** Writes the dirty items and `metadata` atomically. */
   async persist(metadata: ByteWrite): Promise<void> {
     this.#isPersisting = true

@@ -162,6 +162,39 @@ describe('window store', () => {
     expect(await keysOn(bytes)).toHaveLength(4)
   })
 
+  it('neither logs nor stores an entry that has expired before its first commit', async () => {
+    const { windows, raw, bytes, cache } = open({
+      ...definition,
+      keyIndex: false,
+      timeIndex: false,
+    })
+    const logged = () => Array.from(raw.drainChangelog(), ({ value }) => String(value))
+    windows.put('k', 1, 1000)
+    expect(logged()).toEqual(['1'])
+    await raw.checkpoint()
+    windows.put('k', 2, 1000)
+    windows.put('k', 3, 2000)
+    windows.put('k', 4, 2001)
+    windows.put('k', 5, 102_000)
+    // A replica must not be left with the 1.
+    expect(logged()).toEqual(['2', '4', '5'])
+    await raw.checkpoint()
+    expect(await keysOn(bytes)).toHaveLength(4)
+    raw.close()
+    expect(cache).toMatchObject({ usedBytes: 0, dirtyBytes: 0 })
+  })
+
+  it('lists a discarded entry once if a longer retention lets it be written again', async () => {
+    const first = open(definition)
+    first.windows.put('k', 1, 1000)
+    first.windows.put('k', 2, 102_000)
+    expect([...first.raw.drainChangelog()]).toHaveLength(1)
+    await first.raw.checkpoint()
+    const { windows } = open({ ...definition, retentionMs: 200_000 }, first.bytes)
+    windows.put('k', 3, 1000)
+    expect(await valuesOf(windows.fetch('k'))).toEqual([3, 2])
+  })
+
   it('does not overwrite duplicates after a restore', async () => {
     const first = open({ ...definition, retainDuplicates: true })
     const second = open(first.raw.definition)

@@ -223,6 +223,7 @@ export class StateStore {
     this.#hasNewWork ||= isChanged
     state.heldTime = time < state.maxTime ? time : undefined
     state.pendingWork = pendingWork || undefined
+    if (this.#isTimed) this.#discardExpired(time)
     if (this.definition.changelogConfig === undefined) return
     const headers = headersOf(state.heldTime)
     const workRecordOf = (work: string) => {
@@ -401,6 +402,20 @@ export class StateStore {
     const first = this.#segmentAt(from)
     const last = this.#segmentAt(to)
     return this.#state.segments.filter((segment) => segment >= first && segment <= last)
+  }
+
+  /**
+   * While a task works off a backlog, most windows open and expire between two commits. These are
+   * neither logged nor stored. An entry that has an older value is, or that one would remain.
+   */
+  #discardExpired(time: number): void {
+    // A replica learns the store's time from its latest entry.
+    const end = Math.min(this.#minLiveTimeAt(time), this.#state.maxTime)
+    if (end <= this.#maxStoredTime + 1) return
+    this.#cache.discard((item) => {
+      const written = item instanceof Entry ? timeOfId(item.id) : -1
+      return written > this.#maxStoredTime && written < end
+    })
   }
 
   #assign(entry: Entry, data: Binary | null, timestamp: number): void {
