@@ -42,16 +42,6 @@ interface PendingUpdate {
   time: number
 }
 
-/** A key keeps one object until the commit. A new one for each record would outlive a scavenge. */
-function swapChanges(a: PendingUpdate, b: PendingUpdate): void {
-  ;[a.newData, b.newData] = [b.newData, a.newData]
-  ;[a.timestamp, b.timestamp] = [b.timestamp, a.timestamp]
-  ;[a.headers, b.headers] = [b.headers, a.headers]
-  ;[a.position, b.position] = [b.position, a.position]
-  ;[a.sequence, b.sequence] = [b.sequence, a.sequence]
-  ;[a.time, b.time] = [b.time, a.time]
-}
-
 export class TableWriter implements UpdateBuffer {
   readonly context: NodeContext
   readonly store: TypedStore
@@ -97,9 +87,9 @@ export class TableWriter implements UpdateBuffer {
     return Math.max(cause.timestamp, previous)
   }
 
-  /** Sets the row `id`, which has the key of `cause` and the given window. Null deletes it. */
+  /** Sets a row, which has the key of `cause` and the given window. Null deletes it. */
   put(
-    id: Binary,
+    rowId: Binary,
     cause: StreamRecord,
     value: unknown,
     rowTimestamp: number,
@@ -109,7 +99,8 @@ export class TableWriter implements UpdateBuffer {
     // As in Kafka Streams, a cached tombstone has the timestamp of the record that caused it.
     const isCachedTombstone = this.#isCaching && value === null && window === undefined
     const timestamp = isCachedTombstone ? cause.timestamp : rowTimestamp
-    const { data: oldData, timestamp: oldTimestamp } = store.raw.entry(id)
+    // The entry's own ID is the very string that the maps hold, which is quick to compare.
+    const { id, data: oldData, timestamp: oldTimestamp } = store.raw.entry(rowId)
     const isStored = store.put(id, checkSynchronous(value), timestamp, window)
     for (const observe of this.#observers)
       observe(id, { data: oldData, timestamp: oldTimestamp }, timestamp)
@@ -126,26 +117,40 @@ export class TableWriter implements UpdateBuffer {
     if (previous === undefined && oldData === null && newData === null) return
     const time = context.time?.time ?? Infinity
     if (time < this.#heldTime) this.#heldTime = time
-    const [position, sequence] = [context.recordMetadata, this.#sequence++]
-    const update = {
+    const update = previous ?? this.#addUpdate(id, key, window, oldData)
+    if (previous !== undefined) this.#journal(previous)
+    update.newData = newData
+    update.timestamp = timestamp
+    update.headers = headers
+    update.position = context.recordMetadata
+    update.sequence = this.#sequence++
+    update.time = time
+  }
+
+  /** A key keeps one object until the commit. A new one for each record would outlive a scavenge. */
+  #addUpdate(id: Binary, key: unknown, window: Window | undefined, oldData: Binary | null) {
+    const update: PendingUpdate = {
       id,
       key,
       window,
       oldData,
-      newData,
-      timestamp,
-      headers,
-      position,
-      sequence,
-      time,
+      newData: null,
+      timestamp: Number.NaN,
+      headers: [],
+      position: undefined,
+      sequence: 0,
+      time: Infinity,
     }
-    if (previous === undefined) {
-      this.#pending.set(id, update)
-      context.task.runner.onRollback(() => this.#pending.delete(id))
-    } else {
-      swapChanges(previous, update)
-      context.task.runner.onRollback(() => swapChanges(previous, update))
-    }
+    this.#pending.set(id, update)
+    this.context.task.runner.onRollback(() => this.#pending.delete(id))
+    return update
+  }
+
+  #journal(update: PendingUpdate): void {
+    const { newData, timestamp, headers, position, sequence, time } = update
+    this.context.task.runner.onRollback(() =>
+      Object.assign(update, { newData, timestamp, headers, position, sequence, time }),
+    )
   }
 
   /** In order of last update, so that no update follows one that closed its window. */

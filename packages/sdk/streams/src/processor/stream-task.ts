@@ -428,7 +428,8 @@ export class StreamTask {
   }
 
   #isCacheFull(): boolean {
-    return this.#stores.some((store) => store.isFull)
+    // The stores share one cache.
+    return this.#stores[0]?.isFull ?? false
   }
 
   #checkOpen(): void {

@@ -81,7 +81,8 @@ export class TableGate {
     // With a delay, an operator upstream of the table, such as a window, may have the version
     // already. Only event time makes that operator emit it, so the table's silence proves nothing.
     if (delayMs > 0 || (next?.mergeTime ?? Infinity) <= mergeTime) return false
-    if (mustWaitFor(input.stateFor({ ...head, mergeTime }, true))) return false
+    const lagged = mergeTime === head.mergeTime ? head : { ...head, mergeTime }
+    if (mustWaitFor(input.stateFor(lagged, true))) return false
     return (
       this.#isSorted() && this.#hasLagElapsed(head, time, graceMs) && this.#hasRecovered(head, time)
     )
@@ -110,14 +111,14 @@ export class TableGate {
    * one that ends at 12:05, event time stays at 12:00, and five minutes of rows are still waiting.
    */
   #isSorted(): boolean {
-    const { sortedTopics } = this.#plan
-    const isReached = (topic: string) =>
-      this.#table.input.time >= (this.#scope.options.sourceTimes?.of(topic) ?? -1)
-    return sortedTopics.every(isReached)
+    for (const topic of this.#plan.sortedTopics)
+      if (this.#table.input.time < (this.#scope.options.sourceTimes?.of(topic) ?? -1)) return false
+    return true
   }
 
   /** Whether the lag is over on the wall clock, and the table has all rows written until then. */
   #hasLagElapsed(head: Head, time: number, graceMs: number): boolean {
+    if (graceMs === 0) return true
     const { clock } = this.#idleness
     const { fetchedAt } = head.queue.batch
     const ageAtFetchMs = Math.max(0, clock.now() - (clock.monotonic() - fetchedAt) - time)
