@@ -65,6 +65,9 @@ const string: SyncSerde<string> = {
   deserialize: decodeUtf8,
 }
 
+const formatJson = (value: unknown) => Buffer.from(JSON.stringify(value))
+const parseJson = (data: Buffer) => JSON.parse(decodeUtf8(data))
+
 const bytes: SyncSerde<Buffer> = { serialize: (value) => value, deserialize: (data) => data }
 
 /**
@@ -87,10 +90,7 @@ export const serdes = {
   string,
   bytes,
   /** Throws a `SyntaxError` for malformed JSON. The parsed value is not validated against `T`. */
-  json: <T>(): SyncSerde<T> => ({
-    serialize: (value) => Buffer.from(JSON.stringify(value)),
-    deserialize: (data) => JSON.parse(decodeUtf8(data)),
-  }),
+  json: <T>(): SyncSerde<T> => ({ serialize: formatJson, deserialize: parseJson }),
   int32: fixedSize<number>(
     'int32',
     4,

@@ -191,8 +191,11 @@ function* chunksOf(
     }
   } catch (error) {
     if (!(error instanceof DecompressionLimitError)) throw error
-    // Only a broker reads runs, for its gRPC clients.
-    const remedy = asRuns ? `; raise the broker's memory limit, or use a Kafka client` : ''
+    // Only a broker limits runs, for its gRPC clients.
+    const remedy =
+      asRuns && maxBytes !== undefined
+        ? `; raise the broker's memory limit, or use a Kafka client`
+        : ''
     const message = `${error.message}${remedy}; the next batch starts at offset ${header.lastOffset + 1n}`
     throw brokerError(kafkaErrors.MESSAGE_TOO_LARGE, readOperation(position), { message })
   }

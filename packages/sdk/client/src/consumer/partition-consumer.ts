@@ -51,6 +51,11 @@ export interface PartitionConsumerOptions<K = Buffer, V = Buffer>
    * @internal
    */
   readonly maxIdleWaitMs?: number | undefined
+  /**
+   * Whether the records are wrappers of runs (wrapped-runs.ts).
+   * @internal
+   */
+  readonly asRuns?: boolean | undefined
 }
 
 /** A partition to assign, and where to start in it. */
@@ -80,6 +85,7 @@ const consumerRules: Rules<PartitionConsumerOptions<unknown, unknown>> = {
   ...deserializerRules,
   groupId: is.name,
   maxIdleWaitMs: is.integer(0),
+  asRuns: is.boolean,
 }
 
 /** A negative timeout, as from a deadline that has passed, does not wait. */

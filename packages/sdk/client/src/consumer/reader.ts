@@ -20,6 +20,7 @@ import type { CompletedFetch } from './fetch-buffer.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
 import { retainedBytes } from './read-budget.ts'
 import type { Deserializers } from './read-options.ts'
+import { runOf } from './wrapped-runs.ts'
 
 /** The next records of a partition. They are returned again until the cursor passes them. */
 export interface PendingRecords<K, V> extends Chunk<K, V> {
@@ -113,7 +114,7 @@ export class Reader<K, V> implements AsyncDisposable {
         bytes += (key?.length ?? 0) + (value?.length ?? 0)
         if (count >= maxRecords || (bytes > maxBytes && count > 0)) break
         records.push(record)
-        count++
+        count += runOf(record)?.length ?? 1
       }
       if (count === before) break
       if (!drained.has(pending.cursor)) onBatch?.(pending.cursor)

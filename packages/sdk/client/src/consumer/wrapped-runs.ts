@@ -17,7 +17,7 @@ export function wrapRun(run: RecordRun): RunWrapper {
 }
 
 /** Undefined for an ordinary record. */
-export function runOf(record: StoredRecord): RecordRun | undefined {
+export function runOf(record: Pick<StoredRecord, 'offset'>): RecordRun | undefined {
   return (record as Partial<RunWrapper>).run
 }
 

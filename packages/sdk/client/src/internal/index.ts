@@ -28,7 +28,7 @@ export {
   type TopicReader,
   type TopicReaderOptions,
 } from '../consumer/topic-reader.ts'
-export { unwrapRuns, wrapRun } from '../consumer/wrapped-runs.ts'
+export { runOf, unwrapRuns, wrapRun } from '../consumer/wrapped-runs.ts'
 export type { LocalAppend } from '../encoded-batch.ts'
 export { logErrors, stderrLog, textErrorLog } from '../error-log.ts'
 export { brokerError, checkErrorCode } from '../errors.ts'

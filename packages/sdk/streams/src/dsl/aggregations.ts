@@ -101,6 +101,8 @@ export function cogroup(left: Grouping, right: Grouping): Grouping {
   }
 }
 
+const valueUseOf = ({ kind }: Aggregation) => (kind === 'count' ? 'ignored' : 'read')
+
 export function aggregateStream(
   { graph, windows, input }: Grouping,
   aggregation: Aggregation,
@@ -123,7 +125,10 @@ export function aggregateStream(
   }
   // A key's records can come from several partitions, and only event time puts them in order.
   const isCommutative = options.isCommutative ?? aggregation.kind === 'count'
-  graph.add(name, [stream.node], operator, [store], isCommutative ? {} : { order: 'state' })
+  graph.add(name, [stream.node], operator, [store], {
+    ...(!isCommutative && { order: 'state' }),
+    valueUse: valueUseOf(aggregation),
+  })
   return storedTable(stream, name, store, emission)
 }
 
@@ -210,6 +215,7 @@ function aggregateWindows(
   const { sizeMs } = strategy
   stream.graph.add(name, [stream.node], operator, [store], {
     order: 'events',
+    valueUse: valueUseOf(aggregation),
     delayMs: emitsOnClose ? openMs - (resultTimeMs ?? 0) : 0,
     // The retention of Kafka Streams is 1 ms too short for two records at the maximum distance.
     extraRetentionMs: strategy.scansByKey ? 1 : 0,

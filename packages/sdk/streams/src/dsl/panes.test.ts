@@ -71,7 +71,7 @@ describe('the task before the repartitioning', () => {
   const sentBy = ({ sent }: TaskHarness) =>
     sent
       .flatMap((it) => (it.topic === shuffled && blockOf({ ...it, offset: 0n })) || [])
-      .flatMap(rowsOf)
+      .flatMap((block) => [...rowsOf(block)])
       .map(({ value }) => `${value}`)
 
   it('sends a pane when its window closes, and the others at the commit', async () => {

@@ -242,7 +242,7 @@ export function repartition<K, V>(
   const chosen = graph.serdes(options, flow)
   const last = options.keepNullKeys
     ? flow.node
-    : graph.add(`${topic}-filter`, [flow.node], dropNullKeys)
+    : graph.add(`${topic}-filter`, [flow.node], dropNullKeys, [], { valueUse: 'forwarded' })
   sink({ ...flow, node: last }, topic, { ...options, name: `${topic}-sink` })
   const node = `${topic}-source`
   graph.topology.addRepartitionTopic(topic, options.partitions).addSource(node, {

@@ -7,10 +7,9 @@
 import type { FutureLimit } from './future-limit.ts'
 import { IdleDetector, type Idleness } from './idleness.ts'
 import type { Head, InputState } from './input.ts'
-import type { BatchInfo, InputQueue } from './input-queue.ts'
+import type { BatchInfo, InputQueue, InputStep } from './input-queue.ts'
 import { type Block, rowsOf, type StoredRow } from './row-block.ts'
 import type { SingleRecord } from './single-record.ts'
-import type { Step } from './step-runner.ts'
 
 /** A row, or a progress record. */
 export type ChannelRecord = StoredRow & Partial<Pick<SingleRecord, 'position'>>
@@ -86,18 +85,24 @@ export class Channel {
     for (const record of records) {
       const taken = record.offset === this.#start?.offset ? this.#start.index : 0
       if ('bytes' in record) {
-        const decode = () => rowsOf(record).slice(taken).map(this.#trusted)
-        this.queue.add({ length: record.length - taken, decode }, batch)
+        const rows = () => this.#rowsOf(record, taken)
+        this.queue.add({ length: record.length - taken, [Symbol.iterator]: rows }, batch)
       } else this.queue.add([this.#trusted(record)], batch)
     }
+  }
+
+  *#rowsOf(block: Block, from: number): Generator<ChannelRecord> {
+    for (const row of rowsOf(block)) if (row.index >= from) yield this.#trusted(row)
   }
 
   /**
    * A writer without `maxFutureMs` may have stamped a time far in the future. That time is ignored,
    * because it would make all further records late.
    */
-  readonly #trusted = (row: ChannelRecord): ChannelRecord =>
-    this.#limit.isExceededBy(row.mergeTime ?? -1) ? { ...row, time: -1, mergeTime: -1 } : row
+  #trusted(row: ChannelRecord): ChannelRecord {
+    const isTrusted = !this.#limit.isExceededBy(row.mergeTime ?? -1)
+    return isTrusted ? row : { ...row, time: -1, mergeTime: -1 }
+  }
 
   /** Removes the progress records at the front. Returns whether there were any. */
   advance(): boolean {
@@ -117,7 +122,7 @@ export class Channel {
     return queue.size < size
   }
 
-  take(): Step {
+  take(): InputStep {
     const { timestamp } = this.queue.first as ChannelRecord
     const { frontier } = this
     // A record dated in the future does not advance the merge time. If it restarted the idle

@@ -6,12 +6,14 @@
  * The two are equal, unless the timestamp cannot be trusted, as when it is ahead of the wall clock
  * (future-limit.ts). A `time` of -1 advances nothing.
  */
-import { serdes } from '@naru/client'
+import { type Serializer, serdes } from '@naru/client'
 import type { RecordPosition } from '../errors.ts'
 import type { Journal } from '../state/codec.ts'
 import { bindSchemaHeaders } from '../state/schema-headers.ts'
 import type { SourceNode } from '../topology/graph.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
+import type { ValueUse } from '../topology/value-use.ts'
+import type { Records } from './fetched-records.ts'
 import { type FutureLimit, TimeGate } from './future-limit.ts'
 import type { Origins } from './origins.ts'
 import type { FetchProgress, InputRecord } from './ports.ts'
@@ -20,6 +22,7 @@ import { SerdeFailure, type Step } from './step-runner.ts'
 
 export interface Source {
   readonly node: SourceNode
+  readonly valueUse: ValueUse
   forward(record: StreamRecord): void
 }
 
@@ -35,9 +38,10 @@ export class InputStep implements Step {
   readonly #input: InputRecord
   /** The record as `peek` has deserialized it for the first source node. Used only once. */
   #decoded: Decoded | undefined
-  /** The key and the value as `serdes.string` has read them, if it has. */
-  #keyText: unknown = null
-  #valueText: unknown = null
+  /** The source node that is running, and the record that it has forwarded. */
+  #source: Source | undefined
+  #key: unknown = null
+  #value: unknown = null
 
   constructor(queue: InputQueue, input: InputRecord, decoded: Decoded) {
     this.timestamp = decoded instanceof SerdeFailure ? -1 : decoded.timestamp
@@ -60,20 +64,25 @@ export class InputStep implements Step {
     return { offset, key, value, timestamp, headers }
   }
 
-  bytesOf(text: unknown): Buffer | undefined {
-    if (text === this.#keyText) return this.#input.key ?? undefined
-    return text === this.#valueText ? (this.#input.value ?? undefined) : undefined
+  /** Text cannot be mutated, and neither can a value that no user code gets. */
+  bytesOf(data: unknown, serde: Serializer<unknown>): Buffer | null {
+    const { node, valueUse } = this.#source as Source
+    const isText = serde === serdes.string
+    if (isText && data === this.#key && node.keySerde === serdes.string) return this.#input.key
+    const isSame = data === this.#value && Object.is(serde, node.valueSerde)
+    return isSame && (isText || valueUse === 'forwarded') ? this.#input.value : null
   }
 
   run(): void {
-    for (const { node, forward } of this.#queue.sources) {
-      const record = this.#decoded ?? this.#queue.decodeInStep(node, this.#input)
+    for (const source of this.#queue.sources) {
+      const record = this.#decoded ?? this.#queue.decodeInStep(source, this.#input)
       // Operators may mutate the value, so another source or attempt decodes its own.
       this.#decoded = undefined
       if (record instanceof SerdeFailure) throw record
-      if (node.keySerde === serdes.string) this.#keyText = record.key
-      if (node.valueSerde === serdes.string) this.#valueText = record.value
-      forward(record)
+      this.#source = source
+      this.#key = record.key
+      this.#value = record.value
+      source.forward(record)
     }
   }
 }
@@ -96,12 +105,6 @@ interface QueueOptions {
 /** In a channel, a record has the merge time of the task that wrote it. */
 type QueuedRecord = InputRecord & Partial<Pick<StoredRow, 'mergeTime' | 'index'>>
 
-/** Records that stay encoded until the first of them is needed. */
-export interface EncodedRecords<R> {
-  readonly length: number
-  decode(): readonly R[]
-}
-
 export interface BatchInfo {
   /** On the monotonic clock. */
   readonly fetchedAt: number
@@ -120,10 +123,8 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   partitionTime = -1
   progress: FetchProgress | undefined
   readonly #options: QueueOptions
-  readonly #batches: (BatchInfo & { readonly records: readonly R[] | EncodedRecords<R> })[] = []
-  /** The records of the first batch. */
-  #records: readonly R[] = []
-  #index = 0
+  /** Each has the records that follow `first`. */
+  readonly #batches: (BatchInfo & { readonly records: Iterator<R> })[] = []
   readonly #gate: TimeGate
   #head: InputStep | undefined
   /** The first record, once its serdes have resolved. */
@@ -160,11 +161,11 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     return this.next?.offset ?? this.progress?.nextOffset
   }
 
-  add(records: readonly R[] | EncodedRecords<R>, batch: BatchInfo): void {
+  add(records: Records<R>, { fetchedAt, bytesBefore }: BatchInfo): void {
     if (records.length === 0) return
-    this.#batches.push({ fetchedAt: batch.fetchedAt, bytesBefore: batch.bytesBefore, records })
+    this.#batches.push({ fetchedAt, bytesBefore, records: records[Symbol.iterator]() })
     this.size += records.length
-    if (this.#batches.length === 1) this.#beginBatch()
+    this.first ??= this.#decodeNext()
   }
 
   /** The first record of a non-empty queue, or undefined while its serde is waiting. */
@@ -197,26 +198,24 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
   skip(): void {
     this.#head = undefined
     this.size--
-    if (++this.#index < this.#records.length) this.first = this.#records[this.#index]
-    else {
-      this.#batches.shift()
-      this.#beginBatch()
-    }
+    this.first = this.#decodeNext()
   }
 
-  decodeInStep(node: SourceNode, input: InputRecord): Decoded {
-    const decoded = this.#decode(node, input)
+  decodeInStep(source: Source, input: InputRecord): Decoded {
+    const decoded = this.#decode(source, input)
     if (!(decoded instanceof Promise)) return decoded
     return this.#options.journal.retryAfter(
       decoded.catch((cause) => Promise.reject(failureOf(cause))),
     )
   }
 
-  #beginBatch(): void {
-    const records = this.#batches[0]?.records ?? []
-    this.#records = 'decode' in records ? records.decode() : records
-    this.#index = 0
-    this.first = this.#records[0]
+  #decodeNext(): R | undefined {
+    for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
+      const next = batch.records.next()
+      if (!next.done) return next.value
+      this.#batches.shift()
+    }
+    return undefined
   }
 
   #stepOf(input: R, decoded: Decoded): InputStep {
@@ -250,7 +249,7 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
 
   /** Undefined while a serde is waiting. */
   #decodeHead(input: InputRecord): Decoded | undefined {
-    const decoded = this.#decode((this.sources[0] as Source).node, input)
+    const decoded = this.#decode(this.sources[0] as Source, input)
     if (!(decoded instanceof Promise)) return decoded
     void this.#awaitHead(decoded)
     return undefined
@@ -263,21 +262,34 @@ export class InputQueue<R extends QueuedRecord = QueuedRecord> {
     this.#options.wake()
   }
 
-  #decode(node: SourceNode, input: InputRecord): Decoded | Promise<StreamRecord> {
+  #decode({ node, valueUse }: Source, input: InputRecord): Decoded | Promise<StreamRecord> {
     const { topic } = this
     const headers = bindSchemaHeaders(input.headers, input)
     try {
       const key = input.key && node.keySerde.deserialize(input.key, { topic, isKey: true, headers })
       // If the value's serde throws, nothing awaits the key.
       if (key instanceof Promise) key.catch(() => {})
+      // The value of an input topic is decoded in any case, so that a malformed one fails.
       const value =
-        input.value && node.valueSerde.deserialize(input.value, { topic, isKey: false, headers })
+        input.value === null || (valueUse === 'ignored' && this.origins !== undefined)
+          ? input.value
+          : node.valueSerde.deserialize(input.value, { topic, isKey: false, headers })
       return key instanceof Promise || value instanceof Promise
-        ? Promise.all([key, value]).then((pair) => this.#stamp(node, input, headers, ...pair))
+        ? this.#stampLater(node, input, headers, Promise.all([key, value]))
         : this.#stamp(node, input, headers, key, value)
     } catch (cause) {
       return failureOf(cause)
     }
+  }
+
+  /** A closure in `#decode` would cost every record the allocation of its variables. */
+  async #stampLater(
+    node: SourceNode,
+    input: InputRecord,
+    headers: InputRecord['headers'],
+    pair: Promise<[unknown, unknown]>,
+  ): Promise<StreamRecord> {
+    return this.#stamp(node, input, headers, ...(await pair))
   }
 
   #stamp(

@@ -9,6 +9,7 @@
  */
 import { max, min } from '@naru/base'
 import { Channel, type ChannelRecord, type Place } from './channel.ts'
+import { decoded } from './fetched-records.ts'
 import type { FutureLimit } from './future-limit.ts'
 import type { Idleness } from './idleness.ts'
 import { type Head, type Input, type InputState, maxBufferedRecords, mustWaitFor } from './input.ts'
@@ -101,7 +102,8 @@ export class RepartitionInput implements Input {
     this.#progress = { nextOffset: offset, isCaughtUp: false }
   }
 
-  add(records: readonly InputRecord[], progress: FetchProgress, now: number): void {
+  add(fetched: readonly InputRecord[], progress: FetchProgress, now: number): void {
+    const records = [...decoded(fetched)]
     const start = records[0]?.offset ?? progress.nextOffset
     let from = this.#progress?.nextOffset
     if (from === undefined || start < from) {
@@ -174,14 +176,18 @@ export class RepartitionInput implements Input {
   }
 
   isLoaded(head: Head): boolean {
-    return this.#stamped.every((channel) => channel.idleDetector.isLoaded(head, channel.position))
+    for (const { idleDetector, position } of this.#stamped)
+      if (!idleDetector.isLoaded(head, position)) return false
+    return true
   }
 
   take(): Step {
-    const { mergeTime } = this.peek() as Head
-    const step = (this.#next as Channel).take()
+    const channel = this.#next as Channel
+    const { frontier } = channel
+    const step = channel.take()
+    const mergeTime = this.#isInLogOrder ? step.time : frontier
     this.mergeTime = Math.max(this.mergeTime, mergeTime)
-    this.partitionTime = Math.max(this.partitionTime, step.time ?? -1)
+    this.partitionTime = Math.max(this.partitionTime, step.time)
     if (this.#isInLogOrder || this.#options.timedChannels.length === 0)
       this.time = Math.max(this.time, mergeTime)
     return step

@@ -32,7 +32,7 @@ it('a block returns its rows exactly, and is no larger than their sizes', async 
     fc.property(rows, fc.constantFrom(noChannel, 0, 489), (written, channel) => {
       const block = read(encodeBlock('t', 0, channel, written))
       const times = channel === noChannel ? { mergeTime: undefined, time: undefined } : {}
-      expect(rowsOf(block)).toEqual(
+      expect([...rowsOf(block)]).toEqual(
         written.map((it, index) => ({ ...it, ...times, offset: 7n, index })),
       )
       expect(block.bytes.length).toBeLessThanOrEqual(
@@ -46,7 +46,7 @@ it('a block with another number of rows than its header says is malformed', asyn
   await fc.assert(
     fc.property(rows, fc.constantFrom(-1, 1), (written, change) => {
       const block = read(encodeBlock('t', 0, 0, written))
-      expect(() => rowsOf({ ...block, length: block.length + change })).toThrow(DecodeError)
+      expect(() => [...rowsOf({ ...block, length: block.length + change })]).toThrow(DecodeError)
     }),
   )
 })
@@ -64,7 +64,7 @@ it('a writer keeps the order of each partition, and exceeds the limit only with 
       for (const partition of [0, 1, 2]) {
         const blocks = sent.filter((it) => it.partition === partition).map(read)
         const expected = pairs.flatMap(([it, own]) => (own === partition ? { ...it } : []))
-        expect(blocks.flatMap(rowsOf)).toMatchObject(expected)
+        expect(blocks.flatMap((block) => [...rowsOf(block)])).toMatchObject(expected)
         expect(blocks.filter((it) => it.length > 1 && it.bytes.length > maxBytes)).toEqual([])
       }
     }),

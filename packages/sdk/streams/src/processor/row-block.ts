@@ -100,10 +100,9 @@ export function blockOf({ offset, key, value, headers }: InputRecord): Block | u
 }
 
 /** The keys and values are views of the block. @throws DecodeError if the block is malformed. */
-export function rowsOf({ offset, channel, length, bytes }: Block): StoredRow[] {
+export function* rowsOf({ offset, channel, length, bytes }: Block): Generator<StoredRow> {
   const reader = new ByteReader(bytes)
   const isTimed = channel !== noChannel
-  const rows: StoredRow[] = []
   let previous: Row | undefined
   for (let index = 0; index < length; index++) {
     const timestamp = readNumber(reader, previous?.timestamp ?? 0)
@@ -122,10 +121,10 @@ export function rowsOf({ offset, channel, length, bytes }: Block): StoredRow[] {
       value: readBytes(reader),
       headers: readHeaders(reader),
     }
-    rows.push(row)
+    yield row
     previous = row
   }
-  if (length > 0 && reader.remaining === 0) return rows
+  if (length > 0 && reader.remaining === 0) return
   throw new DecodeError(
     `The block at offset ${offset} must consist of its ${length} rows, got ${reader.remaining} more bytes`,
   )

@@ -1,5 +1,4 @@
 /** Serializes the records that reach a sink node. */
-import { type SerdeContext, type Serializer, serdes } from '@naru/client'
 import { withoutStaleHeaders } from '../state/schema-headers.ts'
 import { checkName, type SinkNode } from '../topology/graph.ts'
 import type { StreamRecord } from '../topology/processor-api.ts'
@@ -17,16 +16,17 @@ function fail(cause: unknown): never {
   throw new SerdeFailure('serialize', cause)
 }
 
-/** Unchanged text keeps the bytes that it was read from. Any other value may have been mutated. */
-function serialize(
-  serde: Serializer<unknown>,
-  data: unknown,
-  step: Step | undefined,
-  context: SerdeContext,
-) {
-  if (data === null) return null
-  const original = serde === serdes.string ? step?.bytesOf?.(data) : undefined
-  return original ?? serde.serialize(data, context)
+function ignore(): void {}
+
+type Serialized = Buffer | null | Promise<Buffer>
+
+/** A closure in the sink would cost every record the allocation of its variables. */
+function whenSerialized(
+  key: Serialized,
+  value: Serialized,
+  build: (key: Buffer | null, value: Buffer | null) => OutputRecord,
+): Promise<OutputRecord> {
+  return Promise.all([key, value]).then((pair) => build(...pair), fail)
 }
 
 /** Returns the function that serializes records and stages them as output of the current step. */
@@ -48,18 +48,22 @@ export function sinkOf(
     const time = progress?.time ?? mergeTime
     output?.onWrite(record.timestamp)
     try {
-      const key = serialize(keySerde, record.key, step, { topic, isKey: true, headers })
+      const key =
+        record.key === null
+          ? null
+          : (step?.bytesOf?.(record.key, keySerde) ??
+            keySerde.serialize(record.key, { topic, isKey: true, headers }))
       // If the value's serde throws, nothing awaits the key.
-      if (key instanceof Promise) key.catch(() => {})
-      const value = serialize(valueSerde, record.value, step, { topic, isKey: false, headers })
-      runner.send(
-        key instanceof Promise || value instanceof Promise
-          ? Promise.all([key, value]).then(
-              (pair) => outputOf(topic, record, step, mergeTime, time, ...pair),
-              fail,
-            )
-          : outputOf(topic, record, step, mergeTime, time, key, value),
-      )
+      if (key instanceof Promise) key.catch(ignore)
+      const value =
+        record.value === null
+          ? null
+          : (step?.bytesOf?.(record.value, valueSerde) ??
+            valueSerde.serialize(record.value, { topic, isKey: false, headers }))
+      if (key instanceof Promise || value instanceof Promise) {
+        const build = outputOf.bind(undefined, topic, record, step, mergeTime, time)
+        runner.send(whenSerialized(key, value, build))
+      } else runner.send(outputOf(topic, record, step, mergeTime, time, key, value))
     } catch (cause) {
       fail(cause)
     }
@@ -81,7 +85,10 @@ function outputBuilderOf(node: SinkNode, scope: TaskScope, channel: number) {
   ): OutputRecord | OutputRow => {
     const { timestamp } = record
     const partition = partitionOf(record, key, step)
-    const headers = withoutStaleHeaders(record.headers, { key, value })
+    const headers =
+      record.headers.length === 0
+        ? record.headers
+        : withoutStaleHeaders(record.headers, { key, value })
     if (writer === undefined) return { topic, partition, key, value, timestamp, headers }
     const origin = step?.position
     return {

@@ -1,3 +1,4 @@
+import { decoded, runsOf } from './fetched-records.ts'
 import { IdleDetector, type Idleness } from './idleness.ts'
 import { type Head, type Input, type InputState, maxBufferedRecords } from './input.ts'
 import type { InputQueue } from './input-queue.ts'
@@ -82,13 +83,13 @@ export class SourceInput implements Input {
   add(records: readonly InputRecord[], progress: FetchProgress, now: number): void {
     if (records.length > 0) this.#clock?.checkWriters(now)
     // The log has been truncated or created again, so its offsets now mean other records.
-    if (
-      this.#replay &&
-      (records[0]?.offset ?? progress.nextOffset) < (this.#queue.progress?.nextOffset ?? 0n)
-    )
-      this.#replay = undefined
+    if (this.#replay !== undefined) {
+      const [first] = decoded(records)
+      const expected = this.#queue.progress?.nextOffset ?? 0n
+      if ((first?.offset ?? progress.nextOffset) < expected) this.#replay = undefined
+    }
     this.#queue.progress = progress
-    this.#queue.add(records, { fetchedAt: now, bytesBefore: 0 })
+    for (const run of runsOf(records)) this.#queue.add(run, { fetchedAt: now, bytesBefore: 0 })
   }
 
   fetchOffset(): bigint | undefined {

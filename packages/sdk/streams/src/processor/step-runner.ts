@@ -1,5 +1,5 @@
 import { isAssertionFailure } from '@naru/base'
-import { GapError } from '@naru/client'
+import { GapError, type Serializer } from '@naru/client'
 import {
   type ProcessingStage,
   type RecordPosition,
@@ -33,8 +33,8 @@ export interface Step {
   readonly payload?: (() => Omit<InputRecord, 'offset'>) | undefined
   /** Whether `payload` is a result that the step releases from state, rather than its input. */
   readonly isResult?: boolean | undefined
-  /** The bytes of the input record's key or value, if `serdes.string` has read `text` from them. */
-  bytesOf?(text: unknown): Buffer | undefined
+  /** The input record's key or value, if `serde` has read `data` from it, and that is unchanged. */
+  bytesOf?(data: unknown, serde: Serializer<unknown>): Buffer | null
   run(): void
 }
 

@@ -1,6 +1,7 @@
 import type { SinkNode, TopologyNode } from '../topology/graph.ts'
 import type { PlannedOutput } from '../topology/output-plan.ts'
 import type { Processor } from '../topology/processor-api.ts'
+import { valueUseOf } from '../topology/value-use.ts'
 import { TimeGate } from './future-limit.ts'
 import type { Input } from './input.ts'
 import { InputMerge } from './input-merge.ts'
@@ -40,7 +41,7 @@ export class TaskGraph {
     const sources = nodes.flatMap((node) => {
       const context = this.#context(node.name)
       const forward: Receiver = (record) => context.emit(record)
-      return node.kind === 'source' ? { node, forward } : []
+      return node.kind === 'source' ? { node, valueUse: valueUseOf(node, nodes), forward } : []
     })
     this.merge = new InputMerge(scope, sources)
     this.outputs = options.subtopology.outputs.map((plan) => this.#outputOf(plan))

@@ -7,6 +7,7 @@ import {
   type TopicPartition,
 } from '@naru/client'
 import { historyOf } from '@naru/model'
+import { decoded } from '../processor/fetched-records.ts'
 import { type ByteStore, MemoryByteStore } from '../state/byte-store.ts'
 import { checkpointedOffsets, layoutOf } from '../state/checkpoint.ts'
 import { StateCache } from '../state/state-cache.ts'
@@ -121,7 +122,7 @@ export class LocalState {
 
   /** Ignores a batch that no replica follows. */
   apply(batch: ConsumedBatch): void {
-    this.#followers.get(formatPartition(batch))?.store.restore(batch.records)
+    this.#followers.get(formatPartition(batch))?.store.restore(decoded(batch.records))
   }
 
   /** Ignores a partition that no replica follows. */

@@ -20,8 +20,8 @@ import { StreamsProducer } from './streams-producer.ts'
 import { openConsumer, type TaskConsumer } from './task-consumer.ts'
 import { TaskSet } from './task-set.ts'
 
-/** With small polls, records are freed by V8's cheap young-generation garbage collection. */
-const pollLimits = { maxRecords: 1000, maxBytes: 1 << 20 }
+/** A poll ends with a whole run, so it can have more records than this. */
+const pollLimits = { maxRecords: 4000, maxBytes: 1 << 20 }
 const minProbeIntervalMs = 1000
 /** A paused instance commits soon, because another application may take over its offsets. */
 const pausedCommitDelayMs = 100

@@ -12,7 +12,7 @@ import type { StreamsConfig } from './config.ts'
 import type { Deployment } from './deployment.ts'
 import type { LastFetch } from './failovers.ts'
 
-/** The consumer of the inputs, changelogs and global topics of an instance. */
+/** The consumer of the inputs, changelogs and global topics. See fetched-records.ts. */
 export type TaskConsumer = Pick<
   PartitionConsumer,
   | 'assignment'
@@ -104,6 +104,7 @@ export function openConsumer(
       return config.consumer?.onOpenTransaction?.(transaction)
     },
     tracing: false,
+    asRuns: true,
   } as const
   const own = client.partitionConsumer({ ...options, groupId: applicationId })
   if (inputClient === undefined) return own

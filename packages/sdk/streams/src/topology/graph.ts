@@ -97,6 +97,8 @@ export interface ProcessorTiming {
   readonly extraRetentionMs?: number
   /** The nodes whose progress it follows. Default: its parents. */
   readonly parents?: readonly string[]
+  /** What it does with a value, besides testing it for null (value-use.ts). Default: `read`. */
+  readonly valueUse?: 'ignored' | 'forwarded' | 'read'
 }
 
 export interface ProcessorNode {
