@@ -127,7 +127,7 @@ export class TableWriter implements UpdateBuffer {
     update.time = time
   }
 
-  /** A key keeps one object until the commit. A new one for each record would outlive a scavenge. */
+  /** A key keeps one object until the commit. One for each record would outlive a scavenge. */
   #addUpdate(id: Binary, key: unknown, window: Window | undefined, oldData: Binary | null) {
     const update: PendingUpdate = {
       id,
