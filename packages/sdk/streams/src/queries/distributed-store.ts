@@ -2,6 +2,7 @@ import { type Clock, sleep } from '@naru/base'
 import { partitionForKey } from '@naru/client'
 import { checkPartition, StoreUnavailableError } from '../errors.ts'
 import { type Binary, toBinary, toBuffer } from '../state/binary.ts'
+import { storedSerdeOf } from '../state/codec.ts'
 import { StateStore } from '../state/state-store.ts'
 import type { PlannedStore } from '../state/store-definition.ts'
 import { expectWindows } from '../state/store-view.ts'
@@ -172,7 +173,8 @@ export class DistributedStore<K = unknown, V = unknown> {
   async #decode<Key>({ window, timestamp, ...row }: Row): Promise<StoreEntry<Key, V>> {
     const { topic, keySerde, valueSerde } = this.#definition
     const key = await keySerde.deserialize(toBuffer(row.key), { topic, isKey: true })
-    const value = await valueSerde.deserialize(toBuffer(row.value), { topic, isKey: false })
+    const serde = storedSerdeOf(valueSerde)
+    const value = await serde.deserialize(toBuffer(row.value), { topic, isKey: false })
     return { key: window === undefined ? key : { key, window }, value, timestamp } as StoreEntry<
       Key,
       V

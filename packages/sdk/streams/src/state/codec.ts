@@ -6,6 +6,7 @@
 import { decodeUtf8, encodeUtf8 } from '@naru/base'
 import { type Serde, type SerdeContext, serdes } from '@naru/client'
 import { type Binary, int64, readInt64, toBinary, toBuffer } from './binary.ts'
+import { storedJson } from './stored-json.ts'
 
 /** The atomic unit of work in which a store is accessed. */
 export interface Journal {
@@ -70,7 +71,18 @@ export function textSerde<T>({ format, parse }: TextFormat<T>): Serde<T> {
   return serde
 }
 
-export function codecOf<T>(serde: Serde<T>, context: SerdeContext, journal: Journal): Codec<T> {
+const json = serdes.json()
+const storedJsonSerde = textSerde(storedJson)
+
+/** The serde with which a store keeps the values of `serde`. */
+export function storedSerdeOf<T>(serde: Serde<T>): Serde<T> {
+  const isJson = serde.serialize === json.serialize && serde.deserialize === json.deserialize
+  return isJson ? (storedJsonSerde as Serde<T>) : serde
+}
+
+export function codecOf<T>(given: Serde<T>, context: SerdeContext, journal: Journal): Codec<T> {
+  // A key must have the bytes that it has in topics.
+  const serde = context.isKey ? given : storedSerdeOf(given)
   const settled = <R>(result: R | Promise<R>): R =>
     result instanceof Promise ? journal.retryAfter(result) : result
   return (

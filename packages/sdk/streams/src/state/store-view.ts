@@ -1,5 +1,6 @@
 import type { Windowed } from '../windowed.ts'
 import { type Binary, successor, toBinary, toBuffer } from './binary.ts'
+import { storedSerdeOf } from './codec.ts'
 import type { Entry } from './entry.ts'
 import { keyOfId, keyValueEnd, keyValueId, parseTimedId, segmentPrefix } from './key-layout.ts'
 import type { StateStore } from './state-store.ts'
@@ -107,7 +108,8 @@ export class StoreView<K = unknown, V = unknown> {
 
   async #decode<Key>(key: Key, { data, timestamp }: Pick<Entry, 'data' | 'timestamp'>) {
     if (data === null) return undefined
-    const value = await this.#serdes.valueSerde.deserialize(toBuffer(data), this.#context(false))
+    const serde = storedSerdeOf(this.#serdes.valueSerde)
+    const value = await serde.deserialize(toBuffer(data), this.#context(false))
     return { key, value, timestamp }
   }
 
