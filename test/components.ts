@@ -68,7 +68,15 @@ export const components: Readonly<Record<string, Component>> = {
   registry: { packages: ['apps/registry', 'common/schemas', 'sdk/serdes'], setup: [kafka] },
   replication: { packages: ['core/partition', 'server/replicas', 'server/replication'] },
   'rest-proxy': { packages: ['apps/rest-proxy'], setup: [kafka] },
-  routine: { packages: [], setup: [python] },
+  routine: {
+    packages: [],
+    paths: [
+      'packages/common/protocol/',
+      'packages/core/group-coordinator/',
+      'packages/server/kafka-api/',
+    ],
+    setup: [python],
+  },
   scaling: { packages: ['kits/scaling'] },
   security: { packages: ['core/authorizer', 'kits/service-kit', 'server/authenticator'] },
   soak: { packages: [] },

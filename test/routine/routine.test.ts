@@ -9,7 +9,7 @@ import { type Client, connect, NaruError } from '@naru/client'
 import { SeededRandom } from '@naru/fakes'
 import { fetchClusterState, healthChecks, healthSummary, overallStatus } from '@naru/monitoring'
 import { failoverErrors } from '@naru/protocol'
-import { expect, it, onTestFailed } from 'vitest'
+import { expect, it, onTestFailed, vi } from 'vitest'
 import { ClientProcess } from '../faults/clients/client-process.ts'
 import { eventually } from '../support/eventually.ts'
 import { smallInternalTopics } from '../support/internal-topics.ts'
@@ -26,6 +26,8 @@ const rounds = roundCount({ short: 2, extended: 20 })
 const operationsPerRound = { running: 25, stopped: 8 }
 const maxPauseMs = 120
 const timeoutMs = 120_000
+// On slow cores, a round takes two minutes.
+vi.setConfig({ testTimeout: 1_800_000 })
 
 const settings = {
   ...smallInternalTopics,

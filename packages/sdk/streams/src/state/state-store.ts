@@ -406,7 +406,7 @@ export class StateStore {
 
   /**
    * While a task works off a backlog, most windows open and expire between two commits. These are
-   * neither logged nor stored. An entry that has an older value is, or that one would remain.
+   * neither logged nor stored. An entry with a stored value is kept, to replace that stale value.
    */
   #discardExpired(time: number): void {
     // A replica learns the store's time from its latest entry.
